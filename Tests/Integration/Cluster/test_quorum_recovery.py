@@ -417,8 +417,13 @@ class LostMajority(QuorumTest):
     def test_recovery_refuses_to_run_as_root_if_the_node_ran_as_another_user(self):
         node, *others = self.begin(Combined())
         self.kill(node, *others)
-        os.chown(os.path.join(data(node), METADATA, "quorum-state"), 65534, 65534)
+        subprocess.run(["chown", "-R", "65534", data(node)], check=True)
         self.assert_refused(node, "as the user with ID 65534", "--yes")
+        self.wipe(node)
+        subprocess.run(["chown", "-R", "65534", data(node)], check=True)
+        files = sorted(os.listdir(data(node)))
+        self.assert_refused(node, "as the user with ID 65534", "--yes", "--from", data(others[0]))
+        self.assertEqual(sorted(os.listdir(data(node))), files)
 
     def test_recovery_refuses_a_corrupt_log_but_accepts_a_torn_last_write(self):
         (node,) = self.begin(Cluster(1))

@@ -42,6 +42,7 @@ struct RecoveryDirectories {
             }
             ids[path] = found.directoryID
         }
+        try NodeUser.checkMatchesCommand(in: node.directories, on: fileSystem)
         for path in node.directories { try lock(path) }
     }
 

@@ -23,6 +23,7 @@ struct ReplayJournalCommand {
     let host: ToolContext
 
     func run() throws(ToolFailure) -> Int32 {
+        try NodeUser.checkMatchesCommand(in: node.directories, on: host.fileSystem)
         var directories: [(directory: LogDirectory, id: DirectoryID)] = []
         defer { for (directory, _) in directories { directory.release() } }
         var outcomes: [String: OfflineHandOver.Outcome] = [:]
@@ -37,10 +38,6 @@ struct ReplayJournalCommand {
             } catch {
                 outcomes[path] = .failed(error)
             }
-        }
-        for (directory, _) in directories {
-            try NodeUser.checkMatchesCommand(
-                ownerOf: PathName.join(directory.path, KafkaGuard.name), on: host.fileSystem)
         }
         var handOver = OfflineHandOver(of: directories, node, host)
         handOver.acceptsLoss = arguments.has("accept-loss")
