@@ -39,8 +39,8 @@ public struct JournalFile: Sendable {
             throw .corruptFile(
                 path: path,
                 reason:
-                    "another Martlet version wrote this journal in an unknown format. Run `martlet storage "
-                    + "replay-journal` of that version, and then remove the file")
+                    "another Martlet version wrote this journal in an unknown format. Start the node with that "
+                    + "version, stop the node with SIGTERM, and then remove the file")
         }
         header = JournalHeader(decoding: fields)
         sequence = block.sequence
