@@ -136,8 +136,9 @@ final class DeletedTopicManager {
                 return topic.attemptInProgress == nil ? .keep : .keepUnlessFull
             }
             // If the topic exists, the metadata has lost the deletion, and a shard may be about to restore this log.
-            let mayBeRestored = image.topic(log.key.topicID) != nil && now < log.deletedAt + limit
-            return mayBeRestored ? .keep : .release
+            // A log with an unknown topic ID may belong to any deleted topic.
+            let mayBeNeeded = image.topic(log.key.topicID) != nil || log.hasUnknownTopicID
+            return mayBeNeeded && now < log.deletedAt + limit ? .keep : .release
         }
         for directory in storage.directories
         where !directory.isOffline && !directory.deletedLogs.isEmpty {

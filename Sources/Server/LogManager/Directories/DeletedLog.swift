@@ -40,6 +40,11 @@ package struct DeletedLog: Sendable {
         self.metadataOffset = metadataOffset
     }
 
+    /// True if the ID of the deleted topic could not be read at startup. `key` then has a placeholder for that ID.
+    package var hasUnknownTopicID: Bool {
+        if case .stored(let entry) = location { entry.topicID == nil } else { false }
+    }
+
     /// True if the log's files exist.
     package var hasFiles: Bool { location != .gone }
     /// The log end offset at the deletion, or nil if it is unknown or the log could not be read.

@@ -115,13 +115,16 @@ package final class DeletedLogInventory: Sendable {
         now: Timestamp
     ) throws(LogError) -> [String] {
         do throws(FileError) {
-            for stored in try SetAsideStore(in: directory.path, on: fileSystem).entries()
-            where stored.entry.reason == .deletedTopic {
-                // An entry without a topic ID belongs to no deleted topic, so the first sweep releases it.
-                let entry = stored.entry
+            let entries = try SetAsideStore(in: directory.path, on: fileSystem).entries()
+            for (index, stored) in entries.enumerated() where stored.entry.reason == .deletedTopic {
+                var entry = stored.entry
+                entry.topicID = entry.topicID ?? Self.recoverTopicID(of: stored, on: fileSystem)
+                // Each log with an unknown topic ID needs a key of its own, because `add` discards an earlier log that
+                // has the same key.
+                let placeholder = TopicID(UUID(high: 0, low: .max - UInt64(index)))
                 add(
                     DeletedLog(
-                        key: PartitionKey(entry.topicID ?? .zero, entry.partition.partition),
+                        key: PartitionKey(entry.topicID ?? placeholder, entry.partition.partition),
                         name: entry.partition,
                         state: try DeletedLogState.read(in: stored.logPath, on: fileSystem),
                         location: .stored(entry), deletedAt: entry.time, metadataOffset: .none))
@@ -142,6 +145,33 @@ package final class DeletedLogInventory: Sendable {
                     deletedAt: now, metadataOffset: .none))
         }
         return others
+    }
+
+    /// Reads the topic ID of a retained log from its `partition.metadata`, for an entry whose `entry.properties` is
+    /// unreadable or has an unknown version. Returns nil if that file does not have the ID of the deleted topic.
+    private static func recoverTopicID(
+        of stored: SetAsideStore.StoredEntry, on fileSystem: any FileSystem
+    ) -> TopicID? {
+        let id: TopicID?
+        do throws(LogError) {
+            id = try PartitionMetadataFile(in: stored.logPath, on: fileSystem).read()
+        } catch {
+            return nil
+        }
+        // An unfinished undeletion leaves the ID of the new topic in the file. The entry's name is derived from the ID
+        // of the deleted topic, so the name shows whether the file still has that ID.
+        guard let id else { return nil }
+        let expected = newEntry(for: stored.entry.partition, topicID: id, at: stored.entry.time)
+        return expected.id == stored.entry.id ? id : nil
+    }
+
+    /// Returns the description under which the log of a deleted topic is moved into the store.
+    private static func newEntry(
+        for name: TopicPartition, topicID: TopicID, at time: Timestamp
+    ) -> SetAsideEntry {
+        SetAsideEntry(
+            .deletedTopic, of: name, topicID: topicID, offsets: nil, at: time,
+            uniqueID: topicID.uuid.high &+ UInt64(truncatingIfNeeded: name.partition))
     }
 }
 
@@ -309,12 +339,9 @@ extension DeletedLogInventory {
                     inventory.log(deleted.key)?.location == deleted.location
                 else { continue }
                 count += 1
-                let id = deleted.key.topicID
-                var entry = SetAsideEntry(
-                    .deletedTopic, of: deleted.name, topicID: id,
-                    offsets: deleted.state.map { $0.logStartOffset..<$0.logEndOffset },
-                    at: deleted.deletedAt,
-                    uniqueID: id.uuid.high &+ UInt64(truncatingIfNeeded: deleted.key.partition))
+                var entry = DeletedLogInventory.newEntry(
+                    for: deleted.name, topicID: deleted.key.topicID, at: deleted.deletedAt)
+                entry.offsets = deleted.state.map { $0.logStartOffset..<$0.logEndOffset }
                 entry.highWatermark = deleted.state?.highWatermark
                 // The location follows the files, even if a sync fails after the rename or someone has removed them.
                 defer {
