@@ -1,13 +1,18 @@
 """The restore of topics into a running cluster, and the drill."""
 
 import glob
+import json
 import os
 import shutil
+import subprocess
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from support.cluster import BINARY
 from support.console.console_data import client_settings, commit, produce
+from support.monitoring.metrics_page import parse, select
+from support.remedies import paste
 from support.storage.backups import LIMIT, OneBroker, read
 
 
@@ -69,6 +74,50 @@ class Topics(OneBroker):
         producer.produce("filling", "x", on_delivery=lambda error, _: errors.append(error.code()))
         producer.flush(LIMIT)
         self.assertEqual(errors, [KafkaError.POLICY_VIOLATION])
+
+    def health(self, *view):
+        """Returns the exit code of a health tool, and the findings of the check `writes-failing` that it prints."""
+        done = self.tool(*view, "--json", "--bootstrap-server", self.source.bootstrap, check=False)
+        findings = json.loads(done.stdout)["problems" if view == ("status",) else "findings"]
+        return done.returncode, [finding for finding in findings if finding["check"] == "writes-failing"]
+
+    def test_an_interrupted_restore_is_a_warning_until_the_restore_is_resumed(self):
+        self.fill("orders", "large", 200, size=12_000)
+        self.back_up(self.source)
+        restore = ["restore", "--from", self.url, "--bootstrap-server", self.source.bootstrap, "--topic", "orders"]
+        restore += ["--as", "copy", "--time", self.listing()["newest"]]
+        # The quota keeps the restore from finishing before the test kills the process.
+        quota = ["configs", "--alter", "--entity-type=clients", "--entity-default"]
+        self.admin(*quota, "--add-config=producer_byte_rate=10000")
+        with subprocess.Popen([BINARY, *restore], stdout=subprocess.DEVNULL) as process:
+            try:
+                self.until("the new topic", lambda: "copy" in self.admin("topics", "--list"))
+            finally:
+                process.kill()
+        self.admin(*quota, "--delete-config=producer_byte_rate")
+
+        views = ("status",), ("doctor",), ("explain", "topic", "copy")
+        for view in views:
+            code, findings = self.health(*view)
+            self.assertEqual((code, [finding["severity"] for finding in findings]), (2, ["warning"]), view)
+            self.assertIn("Topic copy is incomplete and rejects writes", findings[0]["what"])
+            self.assertIn("--resume", findings[0]["remedies"][0]["action"])
+        self.assertEqual(self.health("explain", "topic", "orders")[1], [])
+        metrics = self.source.nodes[1].metrics
+        self.until(
+            "the metric", lambda: select(parse(metrics()), "martlet_health_check", check="writes-failing") == [2]
+        )
+
+        self.tool(*restore, "--resume")
+        self.assertEqual(read(self.source, "copy"), read(self.source, "orders"))
+        for view in views:
+            self.until(f"a healthy {view[0]}", lambda view=view: self.health(*view) == (0, []))
+
+    def test_deleting_the_topic_of_an_unfinished_restore_ends_the_warning(self):
+        self.source.create_topic("filling", 1, restore_producer_id=1 << 62)
+        (finding,) = self.health("doctor")[1]
+        paste(self.source, finding["remedies"][1]["command"])
+        self.until("a healthy cluster", lambda: self.health("doctor") == (0, []))
 
 
 class Drill(OneBroker):

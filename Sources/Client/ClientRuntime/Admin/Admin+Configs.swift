@@ -29,16 +29,26 @@ extension Admin {
     public func topicConfig(
         _ key: String, of topics: [Identifier]
     ) async throws(ClientError) -> [Identifier: String] {
+        try await topicConfigs([key], of: topics).compactMapValues { $0[key] }
+    }
+
+    /// Returns the values of several settings for many topics, in a single request. The result omits the same topics
+    /// as `topicConfig`, and omits the settings that have no value.
+    public func topicConfigs(
+        _ keys: [String], of topics: [Identifier]
+    ) async throws(ClientError) -> [Identifier: [String: String]] {
         guard !topics.isEmpty else { return [:] }
         var request = DescribeConfigsRequest()
         request.resources = topics.map { topic in
             DescribeConfigsRequest.DescribeConfigsResource(
                 resourceType: ConfigResource.Kind.topic.rawValue, resourceName: topic,
-                configurationKeys: [key])
+                configurationKeys: keys)
         }
-        var values: [Identifier: String] = [:]
+        var values: [Identifier: [String: String]] = [:]
         for result in try await send(request).message.results where result.errorCode == .none {
-            values[result.resourceName] = result.configs.first { $0.name == key }?.value
+            values[result.resourceName] = result.configs.reduce(into: [:]) {
+                $0[$1.name] = $1.value
+            }
         }
         return values
     }

@@ -127,23 +127,20 @@ final class EvidenceCollector: Sendable {
         var brokers = Set(topics.flatMap(\.partitions).flatMap(\.replicas))
         if let coordinator { brokers.insert(coordinator) }
         await inspector.addBrokers(brokers, to: &snapshot)
+        let throttleKey = "follower.replication.throttled.replicas"
         let configs = await fetchEachOrRecordMissing("The topic's settings", topics.map(\.name)) {
             [admin] name in
-            let entries = try await admin.describeConfigs([ConfigResource(.topic, name)]).flatMap(
-                \.entries)
+            let entries = try await admin.describeConfigs(
+                [ConfigResource(.topic, name)],
+                keys: ClusterSnapshot.Topic.configKeys + [throttleKey]
+            ).flatMap(\.entries)
             return Dictionary(entries.map { ($0.name, $0.value ?? "") }) { $1 }
         }
         snapshot.topics = topics.map { topic in
-            ClusterSnapshot.Topic(
-                description: topic,
-                minInSync: configs[topic.name]?["min.insync.replicas"].flatMap { Int($0) },
-                allowsUncleanElection: configs[topic.name]?["unclean.leader.election.enable"]
-                    == "true")
+            ClusterSnapshot.Topic(description: topic, configs: configs[topic.name] ?? [:])
         }
         await inspector.addReassignments(to: &snapshot)
-        let throttled = configs.filter {
-            $1["follower.replication.throttled.replicas"]?.isEmpty == false
-        }
+        let throttled = configs.filter { $1[throttleKey]?.isEmpty == false }
         return (snapshot, Set(throttled.keys))
     }
 

@@ -248,14 +248,12 @@ package struct ClusterInspector: Sendable {
         let details = Dictionary(
             try await admin.describeTopics(offline.map(\.name)).map { ($0, $1) }
         ) { $1 }
-        let names = listed.map(\.name)
-        let minimums = try await admin.topicConfig("min.insync.replicas", of: names)
-        let unclean = try await admin.topicConfig("unclean.leader.election.enable", of: names)
+        let configs = try await admin.topicConfigs(
+            ClusterSnapshot.Topic.configKeys, of: listed.map(\.name))
         return listed.map { topic in
             ClusterSnapshot.Topic(
                 description: details[topic.name]?.value ?? topic,
-                minInSync: minimums[topic.name].flatMap { Int($0) },
-                allowsUncleanElection: unclean[topic.name] == "true")
+                configs: configs[topic.name] ?? [:])
         }
     }
 

@@ -82,6 +82,7 @@ extension ClusterSnapshot {
         }
         var observed = TopicHealthData(name: name, partitions: partitions)
         observed.allowsUncleanElection = topic.allowsUncleanElection
+        observed.hasUnfinishedRestore = topic.hasUnfinishedRestore
         return observed
     }
 }

@@ -15,14 +15,30 @@ struct ServerResponses: Sendable {
 /// health checks.
 package struct ClusterSnapshot: Sendable {
     package struct Topic: Sendable {
+        /// The topic configs that the health checks examine. A broker returns the stored state `restore.producer.id`
+        /// only if DescribeConfigs names that key.
+        static let configKeys = [
+            "min.insync.replicas", "unclean.leader.election.enable", "restore.producer.id",
+        ]
+
         package let description: TopicDescription
         package let minInSync: Int?
         package let allowsUncleanElection: Bool
+        private(set) var hasUnfinishedRestore = false
 
         package init(description: TopicDescription, minInSync: Int?, allowsUncleanElection: Bool) {
             self.description = description
             self.minInSync = minInSync
             self.allowsUncleanElection = allowsUncleanElection
+        }
+
+        /// Creates a topic from its values for `configKeys`. `configs` is empty if the configs could not be read.
+        init(description: TopicDescription, configs: [String: String]) {
+            self.init(
+                description: description,
+                minInSync: configs["min.insync.replicas"].flatMap { Int($0) },
+                allowsUncleanElection: configs["unclean.leader.election.enable"] == "true")
+            hasUnfinishedRestore = configs["restore.producer.id"]?.isEmpty == false
         }
     }
 

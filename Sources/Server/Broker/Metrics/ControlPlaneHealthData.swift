@@ -105,6 +105,9 @@ extension ClusterHealthData {
             var observed = TopicHealthData(name: topic.name, partitions: [])
             observed.allowsUncleanElection =
                 dynamicConfig(unclean, of: topic.name).map { $0 == "true" } ?? defaults.unclean
+            observed.hasUnfinishedRestore =
+                image.config(RestoreSettings.producerName, of: ConfigResource(.topic, topic.name))
+                != nil
             topic.forEachPartition { number, state in
                 var partition = PartitionHealthData(
                     name: TopicPartition(topic.name, number), leader: state.leader ?? .none,

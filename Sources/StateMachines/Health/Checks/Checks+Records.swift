@@ -9,7 +9,22 @@ extension ClusterHealthData {
             node.setAside.filter { !$0.reportsDeletionHold }.map { finding($0, of: node.id) }
         }
         return (RecoveryConfirmation(nodes).finding.map { [$0] } ?? []) + findings
-            + nodes.compactMap(Self.outdatedReplicaFinding)
+            + nodes.compactMap(Self.outdatedReplicaFinding) + unfinishedRestoreFindings
+    }
+
+    /// Reports each topic whose restore has not finished. The finding is only a warning, because the cluster cannot
+    /// distinguish a running restore from an interrupted restore.
+    private var unfinishedRestoreFindings: [HealthFinding] {
+        topics.filter(\.hasUnfinishedRestore).map { topic in
+            HealthFinding(
+                .warning, .writesFailing,
+                "Topic \(topic.name) is incomplete and rejects writes, because its restore is still running or was "
+                    + "interrupted.",
+                evidence:
+                    "martlet restore has created the topic, and has not marked the topic as complete",
+                remedies: [.finishRestore, .deleteIncompleteTopic(topic.name)]
+            ).about(partitions: topic.partitions.map(\.name))
+        }
     }
 
     private static func outdatedReplicaFinding(of node: NodeHealthData) -> HealthFinding? {

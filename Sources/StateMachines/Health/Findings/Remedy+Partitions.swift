@@ -129,6 +129,17 @@ extension Remedy {
 
     static let restoreBackup = keepingData("restore the records from a backup")
 
+    static let finishRestore = keepingData(
+        "wait for a running restore; if the restore was interrupted, repeat its command with --resume and the --time "
+            + "that the command has printed")
+
+    static func deleteIncompleteTopic(_ topic: Identifier) -> Remedy {
+        .discarding(
+            "the records that were restored so far",
+            "if you no longer need the restore, delete the incomplete topic",
+            run: "martlet topics --delete \(topic.formattedAsShellOption("topic"))")
+    }
+
     static func listSetAside(on id: BrokerID) -> Remedy {
         .keepingData(
             "if records are missing, list the entries on the machine of broker \(id.rawValue), and restore them "

@@ -150,6 +150,8 @@ package struct TopicHealthData: Sendable {
     package let name: Identifier
     package var partitions: [PartitionHealthData]
     package var allowsUncleanElection = false
+    /// True if `martlet restore --topic` has created the topic, and is still running or was interrupted.
+    package var hasUnfinishedRestore = false
 
     package init(name: Identifier, partitions: [PartitionHealthData]) {
         (self.name, self.partitions) = (name, partitions)

@@ -364,6 +364,9 @@ extension Situation {
     ]
 
     private static let records: [Situation] = [
+        Situation("an unfinished restore of a topic", "warning writes-failing") {
+            $0.topics[0].hasUnfinishedRestore = true
+        },
         Situation("lost records", "error lost-records") { $0.setAside("lost\t1\t0\tt-0 (x)") },
         Situation("the leader lacks records", "error missing-records") {
             $0.setAside("missing\t1\t0\tt-0 offsets 1 to 2")
