@@ -71,12 +71,12 @@ class AutomaticTakeOver(BucketTestCase):
     def owner(self):
         return pathlib.Path(self.bucket, "martlet-cluster-id").read_text()
 
-    def start_copy(self):
+    def start_copy(self, **settings):
         """Starts a copy of the stopped node's directory on other addresses, and makes the copy the current cluster."""
         self.cluster = self.new_cluster(port_base=PORT_BASE + 10)
         copy = self.cluster.nodes[1]
         shutil.copytree(self.data, copy.properties["log.dirs"], dirs_exist_ok=True)
-        copy.write_config()
+        copy.write_config(**settings)
         copy.start()
         return copy
 
@@ -111,7 +111,8 @@ class AutomaticTakeOver(BucketTestCase):
         original = self.cluster
         original.create_tiered_topic("orders")
         self.node.kill()
-        self.start_copy().wait_ready(TIMEOUT)
+        # With the shorter interval, the copy repeats its claim between any two checks of the original.
+        self.start_copy(remote_log_manager_task_interval_ms=20).wait_ready(TIMEOUT)
         self.cluster.alter_topic("orders", "retention.bytes=1000")
         eventually(lambda: "claim=" in self.owner(), "the claim")
         token = self.token()

@@ -102,13 +102,27 @@ final class OwnerTokenRenewer {
             // Update the list of brokers in the bucket's ownership record only while this broker is in contact with the
             // controller. Otherwise this broker's metadata may have an outdated list of registered brokers.
             if next != owner, context.node.lease.isRenewing(at: context.loop.clock) {
-                ownership.replace(with: next, in: context, finish)
+                let continues = renewsToken && owner.claim != nil
+                ownership.replace(
+                    with: next, in: context, continues ? renewTokenAfterRejection : finish)
             } else if renewsToken {
                 renewToken(of: owner)
             } else {
                 finish(nil)
             }
         }
+    }
+
+    /// Continues the renewal of the token in the same run in which this broker has rejected a clone's claim.
+    ///
+    /// A running clone writes a new claim after each rejection, until a new token fences that clone. If the renewal
+    /// waited for a run that finds no claim, the token might never be renewed.
+    private func renewTokenAfterRejection(_ failure: RemoteLogFailure?) {
+        let ownership = service.ownership
+        guard failure == nil, ownership.isConfirmed, let owner = ownership.owner else {
+            return finish(failure)
+        }
+        renewToken(of: owner)
     }
 
     private func advanceClaim(to owner: BucketOwner) {
