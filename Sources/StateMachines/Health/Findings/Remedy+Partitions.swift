@@ -130,8 +130,8 @@ extension Remedy {
     static let restoreBackup = keepingData("restore the records from a backup")
 
     static let finishRestore = keepingData(
-        "wait for a running restore; if the restore was interrupted, repeat its command with --resume and the --time "
-            + "that the command has printed")
+        "wait for a running restore; if the restore was interrupted, repeat its command, and pass "
+            + "martlet restore the option --resume and the --time that the first run has printed")
 
     static func deleteIncompleteTopic(_ topic: Identifier) -> Remedy {
         .discarding(
