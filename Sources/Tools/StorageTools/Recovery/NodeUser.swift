@@ -5,8 +5,8 @@ internal import ToolKit
 
 /// The operating system user that runs a node.
 enum NodeUser {
-    /// The paths in a node's directory whose owner is the node's user, with the most reliable path first. A node creates
-    /// the first three paths whenever it runs. A directory that was only formatted has only the last path.
+    /// The paths in a node's directory whose owner is the node's user, with the most reliable path first. A node
+    /// creates the first three paths when it runs or stops. A newly formatted directory has only the last path.
     private static let ownedPaths = [
         KafkaGuard.name, CleanShutdownFile.name,
         PathName.join(SnapshotStore.directoryName, SnapshotStore.quorumStateName),
