@@ -1,8 +1,9 @@
 """Runs every kind of test on the release profile, in parts, and prints one table. `make release-check` calls this script.
 
-The result of each part is stored in .build/release-check together with a fingerprint of the files that can affect the
-part. A later run skips the parts that have passed with the same files. An interrupted run therefore resumes, and a fix
-repeats only the parts that it can affect. The exit status is 0 only if all parts have passed.
+The result of each part is stored in Tests/release-check.json together with a fingerprint of the files that can affect
+the part. A later run skips the parts that have passed with the same files. An interrupted run therefore resumes, and a
+fix repeats only the parts that it can affect. Git tracks the results, so the check can continue on another machine. The
+exit status is 0 only if all parts have passed.
 """
 
 import argparse
@@ -25,7 +26,8 @@ import tiers
 from scheduler import duration, say
 from stages import DEBEZIUM_SINK_TEST
 
-DIRECTORY = ".build/release-check"
+RESULTS = "Tests/release-check.json"
+LOGS = ".build/release-check"
 BINARY = ".build/release/martlet"
 # Each release gets a new range of seeds. The range does not change during a release, so that the check repeats a failed
 # seed after its fix.
@@ -34,7 +36,7 @@ SEEDS_PER_PART = 500
 SEED_PARTS = 4
 PROGRESS_SECONDS = 60
 # The files that decide how every part is built and run.
-BUILD_FILES = ("Makefile", "Package.swift", "Tests/Runner/*")
+BUILD_FILES = ("Makefile", "Package.swift", "Tests/Runner/release_check.py", "Tests/Runner/swift-build")
 # The suites that have their own parts. No other suite reads their test modules.
 SUITES = ("Tests/Distribution", "Tests/Docker", "Tests/Interop", "Tests/Kubernetes")
 # This product's tests read the other tests and all pages.
@@ -49,6 +51,8 @@ MAINTAINER_PAGES = (
     "docs/test-results.md",
     "docs/testing.md",
 )
+# Only the tests in these folders read the top-level README, whose measurements are updated for a release.
+README_READERS = ("Tests/Docker", "Tests/Integration/Documentation", "Tests/Integration/Streams")
 
 
 class Inputs(typing.NamedTuple):
@@ -75,6 +79,8 @@ class Part(typing.NamedTuple):
     # Returns the reason why this machine cannot run the part, or None if the machine can run it.
     obstacle: typing.Callable = lambda: None
     inputs: Inputs = Inputs()
+    # False if the part does not run the release binary, and builds whatever else it needs.
+    needs_binary: bool = True
 
 
 def needs_root():
@@ -112,6 +118,8 @@ def binary_inputs(table, folders=()):
     all_folders = {*SUITES, *(str(module.parent) for module in table.modules.values())}
     excluded = [f"{folder}/test_*.py" for folder in sorted(all_folders - set(folders))]
     excluded += ["Sources/Simulation/*", "Sources/Executables/simulate/*", "Tests/Mutants/*", *MAINTAINER_PAGES]
+    if not set(folders) & set(README_READERS):
+        excluded.append("README.md")
     # The interoperability tests start some of the Swift tests.
     if "Tests/Interop" not in folders:
         excluded += [f"{target}/*.swift" for target in table.targets.values()]
@@ -135,20 +143,24 @@ def all_parts(table, simulator_sources):
     def suite(name, target, obstacle, folder):
         return Part(name, ["make", target, f"BINARY={BINARY}"], obstacle, binary_inputs(table, [folder]))
 
+    def without_binary(name, command, **options):
+        return Part(name, command, needs_binary=False, **options)
+
     seed_ranges = [
         f"SEEDS={FIRST_SEED + index * SEEDS_PER_PART}-{FIRST_SEED + (index + 1) * SEEDS_PER_PART - 1}"
         for index in range(SEED_PARTS)
     ]
     sanitized_folders = {f"{tiers.PROCESS_TESTS}/{test.partition('/')[0]}" for test in thread_sanitizer.TESTS}
+    sanitizer_inputs = binary_inputs(table, sanitized_folders)
     rolling_restart = ["make", "bench", "ONLY=rolling-restart", f"BINARY={BINARY}"]
     debezium_sink = ["make", "interop", f"TESTS={DEBEZIUM_SINK_TEST}", f"BINARY={BINARY}"]
     interop_inputs = binary_inputs(table, ["Tests/Interop"])
     return [
-        Part("build", ["make", "deps", "build", "debug-build"]),
+        Part("build", ["make", "deps", "build"], inputs=binary_inputs(table)),
         # The part `unit` includes the architecture tests, for which `make lint` would relink the test executable.
-        Part("lint", ["make", "lint-sources"]),
-        Part("unit", ["make", "unit"]),
-        Part("fixed-seeds", [*stages, "seeds"], inputs=simulator(tiers.TABLE)),
+        without_binary("lint", ["make", "lint-sources"]),
+        without_binary("unit", ["make", "unit"]),
+        without_binary("fixed-seeds", [*stages, "seeds"], inputs=simulator(tiers.TABLE, "Tests/Runner/*")),
         Part("counts", [*stages, "counts"], inputs=binary_inputs(table)),
         *(process_part(table, product, stages) for product in table.products),
         suite("packages", "dist-test", needs_root, "Tests/Distribution"),
@@ -156,38 +168,40 @@ def all_parts(table, simulator_sources):
         suite("kubernetes", "kubernetes-test", lambda: needs_root() or needs_container_engine(), "Tests/Kubernetes"),
         Part("interop", [*stages, "interop"], needs_kafka, interop_inputs),
         Part("debezium-sink", debezium_sink, needs_debezium_sink, interop_inputs),
-        Part("thread-sanitizer", ["make", "thread-sanitizer"], needs_root, binary_inputs(table, sanitized_folders)),
+        without_binary("thread-sanitizer", ["make", "thread-sanitizer"], obstacle=needs_root, inputs=sanitizer_inputs),
         Part("rolling-restart", rolling_restart, needs_root, binary_inputs(table)),
         Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"], inputs=binary_inputs(table)),
         *(
-            Part(f"seeds-{index + 1}", ["make", "simulate", seeds], inputs=simulator())
+            without_binary(f"seeds-{index + 1}", ["make", "simulate", seeds], inputs=simulator())
             for index, seeds in enumerate(seed_ranges)
         ),
-        Part("mutants", ["make", "simulate-mutants"], inputs=simulator("Tests/Mutants/*")),
-        Part("docs", ["make", "docs"]),
+        without_binary("mutants", ["make", "simulate-mutants"], inputs=simulator("Tests/Mutants/*")),
+        without_binary("docs", ["make", "docs"]),
     ]
 
 
 def file_digests():
-    """Returns the hash of each file that git tracks or could track, including uncommitted changes."""
+    """Returns the hash of each file that git tracks or could track, apart from the results of this check."""
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
     digests = {}
     for path in filter(os.path.isfile, subprocess.check_output(command, text=True).split("\0")):
         with open(path, "rb") as file:
             digests[path] = hashlib.sha256(file.read()).hexdigest()
+    digests.pop(RESULTS, None)
     return digests
 
 
 class Results:
     """The results of the parts. A stored result counts only while the inputs of its part have not changed.
 
-    Several runs can share the directory, so every method reads the stored results again.
+    Several runs can share the file at `path`, so every method reads the stored results again. `directory` receives the
+    output of the parts.
     """
 
-    def __init__(self, directory, parts, digests):
+    def __init__(self, path, directory, parts, digests):
+        self.path = path
         self.directory = directory
         self.fingerprints = {part.name: part.inputs.fingerprint(digests) for part in parts}
-        self.path = os.path.join(directory, "parts.json")
         os.makedirs(directory, exist_ok=True)
 
     def read(self):
@@ -207,12 +221,13 @@ class Results:
 
     def record(self, name, status, seconds, detail):
         result = {"fingerprint": self.fingerprints[name], "status": status, "seconds": seconds, "detail": detail}
-        with open(self.path + ".lock", "w") as lock:
+        temporary = os.path.join(self.directory, "results.new")
+        with open(os.path.join(self.directory, "results.lock"), "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             results = {**self.read(), name: result}
-            with open(self.path + ".new", "w") as file:
-                json.dump(results, file, indent=1)
-            os.replace(self.path + ".new", self.path)
+            with open(temporary, "w") as file:
+                print(json.dumps(results, indent=2, sort_keys=True), file=file)
+            shutil.move(temporary, self.path)
 
     def table(self, parts):
         lines = ["| Part | Result | Time | Detail |", "|---|---|--:|---|"]
@@ -248,17 +263,25 @@ def run_part(part, results):
             process.wait(PROGRESS_SECONDS)
         except subprocess.TimeoutExpired:
             say(f"{part.name}, {duration(time.monotonic() - started)}: {last_line(log)}")
-    results.record(part.name, "FAILED" if process.returncode else "passed", time.monotonic() - started, last_line(log))
+    seconds = round(time.monotonic() - started)
+    results.record(part.name, "FAILED" if process.returncode else "passed", seconds, last_line(log))
 
 
 def check(parts, selected, results):
-    """Runs the selected parts that have not passed yet. All other parts need the first part, which is the build."""
+    """Runs the selected parts that have not passed yet.
+
+    The first part builds the release binary. That part runs whenever another part needs the binary, because the stored
+    result of the build can be from another machine.
+    """
     build = parts[0]
-    for part in parts:
-        if results.status(part.name) != "passed" and (part.name in selected or part is build and selected):
-            run_part(part, results)
+    pending = [part for part in parts if part.name in selected and results.status(part.name) != "passed"]
+    if any(part.needs_binary for part in pending):
+        run_part(build, results)
         if results.status(build.name) != "passed":
-            break
+            return
+    for part in pending:
+        if part is not build and results.status(part.name) != "passed":
+            run_part(part, results)
 
 
 def main():
@@ -274,7 +297,7 @@ def main():
         parser.error(f"There is no part named {', '.join(sorted(unknown))}. The parts are {', '.join(names)}.")
     # A shell that starts this script in the background makes it ignore SIGINT.
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    results = Results(DIRECTORY, parts, digests)
+    results = Results(RESULTS, LOGS, parts, digests)
     try:
         check(parts, [] if options.status else options.parts or names, results)
     except KeyboardInterrupt:

@@ -221,6 +221,9 @@ class ReleaseCheck(unittest.TestCase):
         self.directory = self.enterContext(tempfile.TemporaryDirectory())
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
 
+    def results(self, parts, digests):
+        return release_check.Results(f"{self.directory}/results.json", f"{self.directory}/logs", parts, digests)
+
     def part(self, name, status=0, **options):
         script = f"echo {name} >> {self.directory}/started; echo summary of {name}; exit {status}"
         return release_check.Part(name, ["sh", "-c", script], **options)
@@ -229,7 +232,7 @@ class ReleaseCheck(unittest.TestCase):
         """Returns the table of results, and the names of the parts that this run started."""
         started = pathlib.Path(self.directory, "started")
         started.write_text("")
-        results = release_check.Results(self.directory, parts, digests or {})
+        results = self.results(parts, digests or {})
         release_check.check(parts, selected or [part.name for part in parts], results)
         return results.table(parts), started.read_text().split()
 
@@ -238,7 +241,28 @@ class ReleaseCheck(unittest.TestCase):
         table, started = self.check(parts)
         self.assertEqual(started, ["build", "broken", "good"])
         self.assertRegex(table, r"\| broken \| FAILED \|.*\| summary of broken \|")
-        self.assertEqual(self.check(parts)[1], ["broken"])
+        self.assertEqual(self.check(parts)[1], ["build", "broken"])
+
+    def test_the_binary_is_built_only_if_a_pending_part_needs_the_binary(self):
+        parts = [self.part("build"), self.part("broker"), self.part("seeds", needs_binary=False)]
+        self.assertEqual(self.check(parts, selected=["seeds"])[1], ["seeds"])
+        self.assertEqual(self.check(parts)[1], ["build", "broker"])
+        self.assertEqual(self.check(parts)[1], [])
+
+    def test_the_stored_results_are_not_an_input_of_any_part(self):
+        with contextlib.chdir(self.directory):
+            subprocess.run(["git", "init", "--quiet"], check=True)
+            pathlib.Path("Tests").mkdir()
+            pathlib.Path(release_check.RESULTS).write_text("{}")
+            pathlib.Path("Tests/tiers.toml").write_text("")
+            self.assertEqual(list(release_check.file_digests()), ["Tests/tiers.toml"])
+
+    def test_the_readme_is_an_input_of_every_test_folder_that_reads_the_readme(self):
+        # The tests of Connect read the README of an example, and the runner and its tests only name the file.
+        others = {"Tests/Integration/Connect", "Tests/Integration/Runner", "Tests/Runner"}
+        files = [path for path in pathlib.Path(ROOT, "Tests").rglob("*.py") if '"README.md"' in path.read_text()]
+        folders = {str(path.parent.relative_to(ROOT)) for path in files}
+        self.assertEqual(folders - others, set(release_check.README_READERS))
 
     def test_a_change_discards_only_the_results_of_the_parts_that_have_the_file_as_an_input(self):
         code, pages = release_check.Inputs(excluded=("*.md",)), release_check.Inputs(included=("docs/*",))
@@ -255,13 +279,15 @@ class ReleaseCheck(unittest.TestCase):
             return {part.name for part in parts if not part.inputs.contains(path)}
 
         simulations = {"fixed-seeds", "mutants", "seeds-1", "seeds-2", "seeds-3", "seeds-4"}
-        others = {part.name for part in parts} - simulations - {"build", "lint", "unit", "repository", "docs"}
+        others = {part.name for part in parts} - simulations - {"lint", "unit", "repository", "docs"}
         self.assertEqual(unaffected("Sources/IO/LogStorage/PartitionLog.swift"), set())
         self.assertEqual(unaffected("Sources/Tools/AdminTools/Topics.swift"), simulations)
         self.assertEqual(unaffected("Sources/Simulation/Simulation/Fault.swift"), others)
         self.assertEqual(unaffected("Tests/Integration/support/cluster.py"), simulations)
         self.assertEqual(unaffected("Tests/Integration/Mirroring/test_a.py"), simulations | others - {"mirror"})
         self.assertEqual(unaffected("docs/quickstart.md"), simulations)
+        self.assertEqual(others - unaffected("README.md"), {"containers", "streams"})
+        self.assertEqual(unaffected("Tests/Runner/scheduler.py"), simulations - {"fixed-seeds"})
         self.assertEqual(unaffected("docs/decisions/README.md"), simulations | others)
         self.assertEqual(unaffected("docs/test-results.md"), simulations | others)
 
@@ -274,7 +300,7 @@ class ReleaseCheck(unittest.TestCase):
 
     def test_overlapping_runs_keep_each_others_results(self):
         names = [f"part-{number}" for number in range(100)]
-        runs = [release_check.Results(self.directory, list(map(self.part, names)), {}) for _ in range(4)]
+        runs = [self.results(list(map(self.part, names)), {}) for _ in range(4)]
 
         def record(number):
             runs[number % len(runs)].record(names[number], "passed", 1, "")
