@@ -24,10 +24,7 @@ extension Raft {
         } else {
             recordLeaderContact(now: now)
         }
-        if case .records = response.outcome {
-            checkNewVoterCaughtUp(to: response.highWatermark, &effects)
-            checkLostDataRecovered(upTo: response.highWatermark, &effects)
-        }
+        if case .records = response.outcome { checkCaughtUp(to: response.highWatermark, &effects) }
         switch response.outcome {
         case .records(let bytes) where bytes.isEmpty:
             followHighWatermark(response.highWatermark, &effects)
@@ -65,6 +62,12 @@ extension Raft {
             follower.suspectsLeaderFailure = false
             follower.isLeaderRejected = false
         }
+    }
+
+    /// Lifts the voting restrictions of a follower whose log is durable up to a high watermark of its leader.
+    mutating func checkCaughtUp(to leaderHighWatermark: Offset, _ effects: inout [Effect]) {
+        checkNewVoterCaughtUp(to: leaderHighWatermark, &effects)
+        checkLostDataRecovered(upTo: leaderHighWatermark, &effects)
     }
 
     /// Lets a replica that lost log data vote again once its log is durable up to the leader's high watermark.

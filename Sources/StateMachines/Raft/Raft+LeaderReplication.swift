@@ -210,6 +210,11 @@ extension Raft {
         advanceHighWatermark(&effects)
         // The followers may have committed the leader's records before the leader's own log was durable.
         if hasCommittedInTerm { checkNewVoterCaughtUp(to: reportedHighWatermark, &effects) }
+        // A follower must not wait for the next Fetch response. An idle leader delays that response, and can fail
+        // before it responds. The quorum would then lack a vote, although this node has reported that it is ready.
+        if case .follower(let state) = role {
+            checkCaughtUp(to: state.reportedHighWatermark, &effects)
+        }
         finishEvent(now: now, &effects)
     }
 

@@ -141,6 +141,27 @@ struct NewVoterTests {
         #expect(quorum.nodes[wiped].disk.durable >= quorum.check.committed.count)
     }
 
+    @Test(arguments: [false, true])
+    func
+        `a voter that has copied the log can vote although the leader fails before its next response`(
+            hasPartitionLogs: Bool
+        ) throws
+    {
+        var (quorum, leader) = try quorumWithRecords(seed: 1)
+        let wiped = (leader + 1) % 3
+        quorum.crash(wiped)
+        quorum.reformatAndStart(wiped)
+        quorum.crash(wiped)
+        quorum.nodes[wiped].disk.isNewVoter = !hasPartitionLogs
+        quorum.nodes[wiped].disk.hasLostLogData = hasPartitionLogs
+        quorum.start(wiped)
+        let (end, count) = (quorum.now + .seconds(5), quorum.check.committed.count)
+        while quorum.nodes[wiped].disk.durable < count, quorum.now < end { quorum.step(until: end) }
+        quorum.crash(leader)
+        quorum.run(for: .seconds(10))
+        #expect(quorum.leader != nil)
+    }
+
     @Test(arguments: 1...10)
     func `wiped voters do not form a quorum while a broker has a longer log`(seed: UInt64) throws {
         var (quorum, _) = try quorumWithRecords(observers: 1, seed: seed)
