@@ -40,8 +40,13 @@ extension LogLoader {
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
             examined, from: tailStart, verifiesUnclaimedIndexes: verifiesUnclaimedIndexes)
-        lowerRecoveryPointToCorruption()
+        let isLowered = lowerRecoveryPointToCorruption()
         try storeManifest(replacing: evidence.manifest)
+        // The checkpoint file is written only after the broker has registered, and the broker can crash before that.
+        if isLowered {
+            local.manifest.edit { $0.isRecoveryPointStale = true }
+            try local.storeManifestIfPossible(by: .now)
+        }
     }
 
     // MARK: Leader epochs
@@ -217,11 +222,17 @@ extension LogLoader {
     /// This method ignores a segment if the segment's `nextOffset` is below the current recovery point. Such a segment
     /// may have been compacted, and the recovery point must not move back into compacted segments. Apache Kafka does
     /// not verify these segments at startup either.
-    private func lowerRecoveryPointToCorruption() {
-        guard policy == .keep else { return }
+    ///
+    /// - Returns: True if this method has lowered the recovery point.
+    private func lowerRecoveryPointToCorruption() -> Bool {
+        guard policy == .keep else { return false }
         let corruption = local.segments.lazy.filter { $0.nextOffset >= log.recoveryPoint }
             .flatMap(\.damage).first { $0.end.offset > log.logStartOffset }
-        if let corruption { log.recoveryPoint = min(log.recoveryPoint, corruption.start.offset) }
+        guard let offset = corruption?.start.offset, offset < log.recoveryPoint else {
+            return false
+        }
+        log.recoveryPoint = offset
+        return true
     }
 
     // MARK: Producers and transaction indexes

@@ -40,8 +40,8 @@ public struct ManifestHead: Hashable, Sendable {
     public var isTiered = false
     /// True if the partition had other replicas when this replica last received its assignment.
     public var hasOtherReplicas = false
-    /// True if the log may have been truncated after its recovery point was checkpointed. The checkpointed recovery
-    /// point is then outdated, and does not prove that any record is durable.
+    /// True if the log's recovery point may have been lowered after it was checkpointed, because of a truncation or a
+    /// corrupt batch. The checkpointed recovery point then does not prove that any record is durable or intact.
     public var isRecoveryPointStale = false
     /// True if this replica must replace its log with a new copy of the leader's log. This replica may have missed
     /// tombstones or transaction markers, because the leader's compaction removed them before this replica could fetch

@@ -89,10 +89,12 @@ public struct RecoveryPlanner: Sendable {
             // segment that ends exactly at the recovery point must be read, because its indexes may have been written
             // after the checkpoint.
             let isCheckpointed = isClean || next.map { $0 < recoveryPoint } == true
+            var scanStart = isAdopted ? recoveryPoint : min(recoveryPoint, claimed.end.offset)
+            // An earlier startup may have found a corrupt batch below the checkpointed recovery point.
+            if head?.isRecoveryPointStale == true, !isCheckpointed { scanStart = base }
             return SegmentExamination(
                 baseOffset: base, fileSize: size, nextSegment: next, claims: claimed,
-                isTrusted: matches && isCheckpointed,
-                scanStart: isAdopted ? recoveryPoint : min(recoveryPoint, claimed.end.offset),
+                isTrusted: matches && isCheckpointed, scanStart: scanStart,
                 gapEnd: gapEnd(inSegmentAt: base), provenEnd: provenEnd,
                 durableEnd: distrustsHoles ? Offset(.max) : provenEnd)
         }

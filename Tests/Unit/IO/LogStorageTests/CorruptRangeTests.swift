@@ -86,6 +86,24 @@ struct CorruptRangeTests {
         }
     }
 
+    /// The first recovery finds the batch only because the offset index is empty, and then rebuilds that index.
+    @Test
+    func `a crash before the lower recovery point is checkpointed does not hide a corrupt batch`()
+        throws
+    {
+        var test = try TestLog()
+        try test.log.setHasOtherReplicas(true)
+        for offset in 0..<300 { try test.append([offset], size: 5000, time: Int64(1000 + offset)) }
+        try test.checkpoint()
+        try destroyMarker(test)
+        test.system.write([], to: test.log.active.path(.offsetIndex))
+        for _ in 0..<2 {
+            try restart(&test)
+            #expect(test.log.health.damagedRanges.map(\.offsets) == [3..<4])
+            #expect(test.log.recoveryPoint == 3 && test.saved.recoveryPoint == 300)
+        }
+    }
+
     /// With a lower recovery point, the next startup would replace the batch without an operator's confirmation.
     @Test func `a corrupt batch does not lower the recovery point of a log without other replicas`()
         throws
