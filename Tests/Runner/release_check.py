@@ -37,14 +37,16 @@ SEED_PARTS = 4
 PROGRESS_SECONDS = 60
 # The files that decide how every part is built and run.
 BUILD_FILES = ("Makefile", "Package.swift", "Tests/Runner/release_check.py", "Tests/Runner/swift-build")
-# The suites that have their own parts. No other suite reads their test modules.
-SUITES = ("Tests/Distribution", "Tests/Docker", "Tests/Interop", "Tests/Kubernetes")
+# The suites that have their own parts, and whose files no other suite reads.
+SEPARATE_SUITES = ("Tests/Distribution", "Tests/Docker", "Tests/Kubernetes")
 # This product's tests read the other tests and all pages.
 REPOSITORY_PRODUCT = "repository"
-# Only the tests of the repository read these pages. The results of a check are recorded in some of these pages.
+# Only the tests of the repository read these pages and their data. Some of these pages record the results of a check.
 MAINTAINER_PAGES = (
+    "Tests/Bench/published*.tsv",
     "docs/decisions/*",
     "docs/design/*",
+    "docs/images/*",
     "docs/CONTRIBUTING.md",
     "docs/performance.md",
     "docs/releasing.md",
@@ -115,8 +117,9 @@ def binary_inputs(table, folders=()):
 
     Such tests read many kinds of files, so every file is an input unless it is known to be irrelevant.
     """
-    all_folders = {*SUITES, *(str(module.parent) for module in table.modules.values())}
+    all_folders = {"Tests/Interop", *(str(module.parent) for module in table.modules.values())}
     excluded = [f"{folder}/test_*.py" for folder in sorted(all_folders - set(folders))]
+    excluded += [f"{folder}/*" for folder in SEPARATE_SUITES if folder not in folders]
     excluded += ["Sources/Simulation/*", "Sources/Executables/simulate/*", "Tests/Mutants/*", *MAINTAINER_PAGES]
     if not set(folders) & set(README_READERS):
         excluded.append("README.md")

@@ -285,6 +285,7 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(unaffected("Sources/Simulation/Simulation/Fault.swift"), others)
         self.assertEqual(unaffected("Tests/Integration/support/cluster.py"), simulations)
         self.assertEqual(unaffected("Tests/Integration/Mirroring/test_a.py"), simulations | others - {"mirror"})
+        self.assertEqual(unaffected("Tests/Docker/run"), simulations | others - {"containers"})
         self.assertEqual(unaffected("docs/quickstart.md"), simulations)
         self.assertEqual(others - unaffected("README.md"), {"containers", "streams"})
         self.assertEqual(unaffected("Tests/Runner/scheduler.py"), simulations - {"fixed-seeds"})
