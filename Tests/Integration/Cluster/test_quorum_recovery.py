@@ -560,6 +560,9 @@ class OutdatedMetadata(QuorumTest):
     def values(self, topic):
         return [value for _, value in read_all(self.cluster.bootstrap, topic, 0, LIMIT, log_level=0)]
 
+    def start_offset(self, topic):
+        return int(self.tool("get-offsets", "--topic", topic, "--time", "earliest").stdout.split(":")[-1])
+
     def test_recovery_names_a_broker_with_newer_metadata_and_keeps_all_records_with_that_metadata(self):
         self.begin_with_eager_deletion()
         self.move_while_survivor_is_down()
@@ -622,8 +625,10 @@ class OutdatedMetadata(QuorumTest):
             self.assertEqual(self.values(topic), self.records[topic])
         self.tool("configs", "--alter", "--topic", "corrected", "--add-config", "retention.ms=-1")
         self.confirm("--allow-data-loss")
-        for topic in "aged", "sized", "compacted":
-            poll_until(f"{topic} loses records", lambda topic=topic: len(self.values(topic)) < 20, LIMIT)
+        # Retention can delete the records while a consumer reads them, so the test compares the log start offset.
+        for topic in "aged", "sized":
+            poll_until(f"{topic} loses records", lambda topic=topic: self.start_offset(topic) > 0, LIMIT)
+        poll_until("compacted loses records", lambda: len(self.values("compacted")) < 20, LIMIT)
         self.assertEqual(self.values("corrected"), self.records["corrected"])
 
     def test_a_broker_that_returns_after_the_confirmation_keeps_its_records_until_a_second_confirmation(self):
