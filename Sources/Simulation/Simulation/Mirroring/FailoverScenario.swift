@@ -315,6 +315,12 @@ package final class FailoverScenario {
             standby.admin.isIdle && mirroredTopics.allSatisfy { $0.state.phase == .stopped }
         }
         application?.kill()
+        // The cut of a topic whose copy has stalled can be older than the other cuts (decision 0501). The failover then
+        // warns about applications without transactions. This scenario's application uses transactions, and
+        // `outputMatchesInput` checks its output.
+        if move != .plannedSwitch {
+            warnings.removeAll { $0.contains("is older than the group offsets") }
+        }
         if let problem = (warnings + mirroredTopics.map(\.state.failure)).first(where: {
             !$0.isEmpty
         }) {
