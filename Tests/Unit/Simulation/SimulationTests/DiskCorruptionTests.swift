@@ -35,7 +35,8 @@ struct DiskCorruptionTests {
         throws
     {
         var tornCount = 0
-        for seed in 1...4 as ClosedRange<UInt64> {
+        // Only some power losses tear a write, so the test continues with further seeds until a write was torn.
+        for seed in 1...40 as ClosedRange<UInt64> where seed <= 4 || tornCount == 0 {
             let fixture = ScenarioFixture(400 + seed)
             let node = try fixture.followerBroker()
             // Stall fsync, so that a random part of the last appends is lost when the power fails.
