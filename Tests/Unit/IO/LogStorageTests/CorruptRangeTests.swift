@@ -86,7 +86,9 @@ struct CorruptRangeTests {
         }
     }
 
-    /// The first recovery finds the batch only because the offset index is empty, and then rebuilds that index.
+    /// The corrupt batch lies below the checkpointed recovery point. The test empties the offset index, so the first
+    /// restart scans the whole segment, finds the corrupt batch and rebuilds the index. The second restart must find
+    /// the corrupt batch again, although the rebuilt index would let the scan start after that batch.
     @Test
     func `a crash before the lower recovery point is checkpointed does not hide a corrupt batch`()
         throws
