@@ -274,9 +274,15 @@ public final class TargetedFaultScenario {
 
     /// Cuts the power of the preferred leader repeatedly while batches of several sectors are not durable. Log recovery
     /// must remove each torn batch. The same broker leads at the end, so the final read gets that broker's batches.
+    ///
+    /// Small appends reach the journal before their segment, so a power loss tears only a journal group. The second half
+    /// of the sequence adds bursts that are too large for the journal, so that the power losses tear the segment itself.
     private func losePowerDuringLargeWrites() {
         let victim = inSync[2]
-        for _ in 0..<Self.powerLossCount {
+        for index in 0..<Self.powerLossCount {
+            if index == Self.powerLossCount / 2 {
+                workload.start(1, every: .milliseconds(40), burstMax: 100)
+            }
             victim.disk.stall(for: .milliseconds(100))
             advance(milliseconds: 60...90)
             victim.losePower()
