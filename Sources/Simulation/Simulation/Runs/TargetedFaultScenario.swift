@@ -275,8 +275,8 @@ public final class TargetedFaultScenario {
     /// Cuts the power of the preferred leader repeatedly while batches of several sectors are not durable. Log recovery
     /// must remove each torn batch. The same broker leads at the end, so the final read gets that broker's batches.
     ///
-    /// Small appends reach the journal before their segment, so a power loss tears only a journal group. The second half
-    /// of the sequence adds bursts that are too large for the journal, so that the power losses tear the segment itself.
+    /// Small appends reach the journal before their segment, so a power loss tears only a journal group. The second
+    /// half of the sequence adds bursts that are too large for the journal, so that a power loss can tear the segment.
     private func losePowerDuringLargeWrites() {
         let victim = inSync[2]
         for index in 0..<Self.powerLossCount {
