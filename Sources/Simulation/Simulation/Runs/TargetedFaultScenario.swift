@@ -1,3 +1,4 @@
+internal import LogStorage
 internal import Model
 internal import SimulatedIO
 
@@ -19,6 +20,8 @@ public final class TargetedFaultScenario {
         case tornBatches = "a replica loses power while it writes large batches"
         case missingSegment = "a stopped replica loses a segment in the middle of its log"
         case unknownEpoch = "two brokers lead in turn without replicating"
+        case deletionDuringMove = "records are deleted while a replica moves to another directory"
+        case lostStartOffset = "the replicas of a topic that is not tiered lose their start offset"
     }
 
     /// The time within which each step of a sequence must take effect.
@@ -28,6 +31,8 @@ public final class TargetedFaultScenario {
     /// The number of power losses in the sequence `tornBatches`. The sequence needs many power losses, because only
     /// some power losses keep the header of a batch and lose the batch's records.
     private static let powerLossCount = 16
+    /// The `retention.bytes` of the topic in the sequence `lostStartOffset`.
+    private static let retentionBytes = 8 << 10
 
     public let cluster: SimulatedCluster
     private let sequence: FaultSequence
@@ -39,7 +44,7 @@ public final class TargetedFaultScenario {
         var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
         var settings: [(name: String, value: String)] = []
         switch sequence {
-        case .failedDirectory: plan.directoryCount = 2
+        case .failedDirectory, .deletionDuringMove: plan.directoryCount = 2
         case .lowerMinISR: settings = [("min.insync.replicas", "3")]
         case .concurrentVoterChanges:
             plan = .combined(3)
@@ -57,12 +62,22 @@ public final class TargetedFaultScenario {
         case .corruptLeader, .missingSegment:
             plan.settings = ["log.flush.offset.checkpoint.interval.ms=500"]
             settings = [("internal.segment.bytes", "2048")]
+        case .lostStartOffset:
+            plan.settings = TieredCluster.brokerSettings
+            settings = [
+                ("internal.segment.bytes", "2048"), ("retention.bytes", "\(Self.retentionBytes)"),
+            ]
         case .recreatedTopic, .tornBatches, .unknownEpoch: break
         }
         cluster = SimulatedCluster(seed: seed, plan)
+        if sequence == .lostStartOffset {
+            let store = SimulatedObjectStore(time: cluster.time, seed: seed)
+            for node in cluster.nodes { node.objectStore = store }
+        }
         workload = Workload(
             on: cluster, partitionCount: 1, settings: settings,
             keyCount: sequence == .staleRecoveryPoint ? 7 : nil,
+            allowsRetention: [.deletionDuringMove, .lostStartOffset].contains(sequence),
             paddingBytes: sequence == .tornBatches ? 2_000 : 0)
         cluster.beginRun(recordsTimeline: recordsTimeline)
     }
@@ -97,6 +112,8 @@ public final class TargetedFaultScenario {
         case .tornBatches: losePowerDuringLargeWrites()
         case .missingSegment: loseSegmentOfStoppedReplica()
         case .unknownEpoch: alternateLeadersWithoutReplication()
+        case .deletionDuringMove: deleteRecordsDuringDirectoryMove()
+        case .lostStartOffset: loseStartOffsetOfAllReplicas()
         }
     }
 
@@ -111,9 +128,7 @@ public final class TargetedFaultScenario {
         let other = replicas[cluster.randomInt(0...1)]
         let directory = victim.directories[1]
         workload.admin.move(topicPartition, of: victim.id, to: directory)
-        waitUntil("the replica is in \(directory)") {
-            victim.disk.paths.contains { $0.hasPrefix("\(directory)/\(topicPartition)/") }
-        }
+        waitUntil("the replica is in \(directory)") { hasLog(on: victim, in: directory) }
         advance(milliseconds: 500...1_000)
         other.kill()
         waitUntil("the killed broker has left the ISR") { inSync.count == 2 }
@@ -339,6 +354,55 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 1_000...2_000)
     }
 
+    /// Throttles the move of a replica to another log directory, and deletes records that the future log has already
+    /// copied. The deleted records must not return when the future log replaces the current log (decision 0350).
+    private func deleteRecordsDuringDirectoryMove() {
+        let (broker, admin) = (cluster.pick(inSync), workload.admin)
+        let target = broker.directories[hasLog(on: broker, in: broker.directories[0]) ? 1 : 0]
+        let throttle = "replica.alter.log.dirs.io.max.bytes.per.second"
+        admin.configureCluster(throttle, "1")
+        waitUntil("the throttle is set") { admin.isIdle }
+        advance(milliseconds: 500...1_000)
+        // The broker copies the first chunk before it waits for the throttle. That chunk contains the whole log.
+        let copiedEnd = cluster.checker.committedEnd(of: topicPartition)
+        admin.move(topicPartition, of: broker.id, to: target)
+        waitUntil("the move has started") { admin.isIdle }
+        advance(milliseconds: 200...500)
+        var isDeleted = false
+        workload.deleteRecords(of: topicPartition, upTo: copiedEnd) { isDeleted = true }
+        waitUntil("the records are deleted during the move") {
+            isDeleted && !hasLog(on: broker, in: target)
+        }
+        admin.configureCluster(throttle, "\(Int64.max)")
+        waitUntil("the move has completed") { hasLog(on: broker, in: target) }
+        advance(milliseconds: 200...500)
+    }
+
+    /// Erases the manifests and the checkpointed log start offsets of all replicas after retention has deleted some
+    /// segments. The brokers have tiered storage enabled, so they assume that the deleted records are in the bucket,
+    /// and suspend retention. Retention must resume once the brokers have found that the bucket has no segment of the
+    /// partition (docs/design/tiered-storage.md).
+    private func loseStartOffsetOfAllReplicas() {
+        let (brokers, checker) = (inSync, cluster.checker)
+        checker.setRetentionBytes(Self.retentionBytes, of: workload.topic)
+        waitUntil("retention has deleted a segment") {
+            checker.highestStart(of: topicPartition) > .zero
+        }
+        advance(milliseconds: 1_000...2_000)
+        for node in brokers {
+            node.kill()
+            node.disk.writeBack()
+            let manifests = node.paths(of: topicPartition, endingIn: PartitionLog.manifestName)
+            for path in manifests { node.disk.resize(path, to: 0) }
+            for path in node.disk.paths where path.hasSuffix("/log-start-offset-checkpoint") {
+                node.disk.remove(path)
+            }
+        }
+        let end = checker.committedEnd(of: topicPartition)
+        for node in brokers { node.start() }
+        waitUntil("retention has resumed") { checker.highestStart(of: topicPartition) > end }
+    }
+
     // MARK: Steps
 
     private var topicPartition: TopicPartition { TopicPartition(workload.topic, 0) }
@@ -346,6 +410,11 @@ public final class TargetedFaultScenario {
     /// The ISR members, with the leader last. Empty while the partition has no leader.
     private var inSync: [SimulatedNode] {
         cluster.checker.inSync(topicPartition).map { cluster[Int($0.rawValue)] }
+    }
+
+    /// Returns true if the partition's current log is in `directory`. A future log does not count.
+    private func hasLog(on node: SimulatedNode, in directory: String) -> Bool {
+        node.disk.paths.contains { $0.hasPrefix("\(directory)/\(topicPartition)/") }
     }
 
     private func advance(milliseconds range: ClosedRange<Int>) {
