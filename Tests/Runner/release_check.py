@@ -1,9 +1,9 @@
 """Runs every kind of test on the release profile, in parts, and prints one table. `make release-check` calls this script.
 
-The result of each part is stored in Tests/release-check.json together with a fingerprint of the files that can affect
-the part. A later run skips the parts that have passed with the same files. An interrupted run therefore resumes, and a
-fix repeats only the parts that it can affect. Git tracks the results, so the check can continue on another machine. The
-exit status is 0 only if all parts have passed.
+The result of each part is stored in Tests/release-check.json together with a fingerprint of the part's command and of
+the files that can affect the part. A later run skips the parts that have passed with the same fingerprint. An interrupted
+run therefore resumes, and a fix repeats only the parts that it can affect. Git tracks the results, so the check can
+continue on another machine. The exit status is 0 only if all parts have passed.
 """
 
 import argparse
@@ -13,6 +13,7 @@ import glob
 import hashlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -36,7 +37,14 @@ SEEDS_PER_PART = 500
 SEED_PARTS = 4
 PROGRESS_SECONDS = 60
 # The files that decide how every part is built and run.
-BUILD_FILES = ("Makefile", "Package.swift", "Tests/Runner/release_check.py", "Tests/Runner/swift-build")
+BUILD_FILES = ("Makefile", "Package.swift", "Tests/Runner/swift-build")
+# The comment lines of a Swift source file are a separate input, whose name is the file's path with this suffix.
+COMMENTS = "#comments"
+# Process tests search the text of these Swift files, so their comments count as code.
+SEARCHED_SOURCES = ("Sources/Console/WebConsole/Routes/", "Sources/StateMachines/Health/Findings/HealthCheck.swift")
+# These inputs affect only the parts that check the whole repository. This script is among these inputs because the
+# fingerprint of each part contains the part's command.
+REPOSITORY_INPUTS = (f"*{COMMENTS}", ".github/*", "Tests/Runner/release_check.py")
 # The suites that have their own parts, and whose files no other suite reads.
 SEPARATE_SUITES = ("Tests/Distribution", "Tests/Docker", "Tests/Kubernetes")
 # This product's tests read the other tests and all pages.
@@ -69,11 +77,6 @@ class Inputs(typing.NamedTuple):
 
         return matches(self.included) and not matches(self.excluded)
 
-    def fingerprint(self, digests):
-        """Returns a hash of the input files. `digests` has the hash of every file of the source tree by path."""
-        lines = [f"{path} {digest}\n" for path, digest in sorted(digests.items()) if self.contains(path)]
-        return hashlib.sha256("".join(lines).encode()).hexdigest()
-
 
 class Part(typing.NamedTuple):
     name: str
@@ -83,6 +86,13 @@ class Part(typing.NamedTuple):
     inputs: Inputs = Inputs()
     # False if the part does not run the release binary, and builds whatever else it needs.
     needs_binary: bool = True
+
+    def fingerprint(self, digests):
+        """Returns a hash of the command and the inputs. `digests` is the result of `file_digests`."""
+        # The path of the Python interpreter differs between machines.
+        command = [word for word in self.command if word != sys.executable]
+        inputs = [f"{path} {digest}" for path, digest in sorted(digests.items()) if self.inputs.contains(path)]
+        return hashlib.sha256("\n".join(command + inputs).encode()).hexdigest()
 
 
 def needs_root():
@@ -126,7 +136,7 @@ def binary_inputs(table, folders=()):
     # The interoperability tests start some of the Swift tests.
     if "Tests/Interop" not in folders:
         excluded += [f"{target}/*.swift" for target in table.targets.values()]
-    return Inputs(excluded=tuple(excluded))
+    return Inputs(excluded=(*excluded, *REPOSITORY_INPUTS))
 
 
 def process_part(table, product, stages):
@@ -141,7 +151,8 @@ def all_parts(table, simulator_sources):
     stages = [sys.executable, "Tests/Runner/stages.py", "--binary", BINARY, "--stage"]
 
     def simulator(*files):
-        return Inputs((*BUILD_FILES, *(f"{folder}/*" for folder in simulator_sources), *files), excluded=("*.md",))
+        sources = [f"{folder}/*" for folder in simulator_sources]
+        return Inputs((*BUILD_FILES, *sources, *files), excluded=("*.md", *REPOSITORY_INPUTS))
 
     def suite(name, target, obstacle, folder):
         return Part(name, ["make", target, f"BINARY={BINARY}"], obstacle, binary_inputs(table, [folder]))
@@ -183,13 +194,25 @@ def all_parts(table, simulator_sources):
     ]
 
 
+def without_comment_lines(source):
+    """Returns Swift source code without the lines that contain only a `//` comment."""
+    # Inside a multiline string literal or a block comment, a line that starts with `//` is not a line comment.
+    if b'"""' in source or b"/*" in source:
+        return source
+    return re.sub(rb"(?m)^ *//.*\n", b"", source)
+
+
 def file_digests():
     """Returns the hash of each file that git tracks or could track, apart from the results of this check."""
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
     digests = {}
     for path in filter(os.path.isfile, subprocess.check_output(command, text=True).split("\0")):
         with open(path, "rb") as file:
-            digests[path] = hashlib.sha256(file.read()).hexdigest()
+            content = file.read()
+        if fnmatch.fnmatchcase(path, "Sources/*.swift") and not path.startswith(SEARCHED_SOURCES):
+            digests[path + COMMENTS] = hashlib.sha256(content).hexdigest()
+            content = without_comment_lines(content)
+        digests[path] = hashlib.sha256(content).hexdigest()
     digests.pop(RESULTS, None)
     return digests
 
@@ -204,7 +227,7 @@ class Results:
     def __init__(self, path, directory, parts, digests):
         self.path = path
         self.directory = directory
-        self.fingerprints = {part.name: part.inputs.fingerprint(digests) for part in parts}
+        self.fingerprints = {part.name: part.fingerprint(digests) for part in parts}
         os.makedirs(directory, exist_ok=True)
 
     def read(self):

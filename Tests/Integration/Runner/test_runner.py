@@ -257,6 +257,37 @@ class ReleaseCheck(unittest.TestCase):
             pathlib.Path("Tests/tiers.toml").write_text("")
             self.assertEqual(list(release_check.file_digests()), ["Tests/tiers.toml"])
 
+    def changed_inputs(self, path, before, after):
+        """Returns the inputs whose hash differs between two contents of a file."""
+        with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
+            subprocess.run(["git", "init", "--quiet"], check=True)
+            pathlib.Path(path).parent.mkdir(parents=True)
+            pathlib.Path(path).write_text(before)
+            old = release_check.file_digests()
+            pathlib.Path(path).write_text(after)
+            return {name for name, digest in release_check.file_digests().items() if digest != old[name]}
+
+    def test_the_comment_lines_of_a_swift_source_file_are_a_separate_input(self):
+        path, source = "Sources/Core/Limit.swift", "/// Old.\nlet limit = 1\n"
+        reworded = "/// New,\n    // and longer.\nlet limit = 1\n"
+        self.assertEqual(self.changed_inputs(path, source, reworded), {path + release_check.COMMENTS})
+        self.assertIn(path, self.changed_inputs(path, source, source.replace("1", "2")))
+        self.assertIn(path, self.changed_inputs(path, source, source.replace("let", "// let")))
+
+    def test_text_after_two_slashes_counts_as_code_wherever_it_can_affect_a_test(self):
+        for path, source in [
+            ("Sources/Core/Address.swift", 'let address = "http://old"\n'),
+            ("Sources/Core/Header.swift", 'let header = """\n// old\n"""\n'),
+            ("Sources/Core/Block.swift", "/*\n// */ let old = 1\n"),
+            ("Sources/Console/WebConsole/Routes/Topics.swift", "// old\n"),
+            ("docs/examples/swift/Package.swift", "// old\n"),
+        ]:
+            self.assertIn(path, self.changed_inputs(path, source, source.replace("old", "new")))
+
+    def test_a_part_runs_again_after_its_command_has_changed(self):
+        self.check([self.part("build"), self.part("seeds")])
+        self.assertEqual(self.check([self.part("build"), self.part("seeds", status=1)])[1], ["build", "seeds"])
+
     def test_the_readme_is_an_input_of_every_test_folder_that_reads_the_readme(self):
         # The tests of Connect read the README of an example, and the runner and its tests only name the file.
         others = {"Tests/Integration/Connect", "Tests/Integration/Runner", "Tests/Runner"}
@@ -291,6 +322,8 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(unaffected("Tests/Runner/scheduler.py"), simulations - {"fixed-seeds"})
         self.assertEqual(unaffected("docs/decisions/README.md"), simulations | others)
         self.assertEqual(unaffected("docs/test-results.md"), simulations | others)
+        self.assertEqual(unaffected(".github/workflows/release.yml"), simulations | others)
+        self.assertEqual(unaffected("Sources/IO/LogStorage/PartitionLog.swift#comments"), simulations | others)
 
     def test_the_table_shows_unselected_and_impossible_parts_as_not_run(self):
         parts = [self.part("build"), self.part("unselected"), self.part("impossible", obstacle=lambda: "needs root")]
