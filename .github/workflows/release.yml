@@ -31,6 +31,10 @@ jobs:
       - name: Install the security updates of the libraries that the packages contain
         run: DEBIAN_FRONTEND=noninteractive apt-get upgrade -y -qq
       - uses: actions/checkout@v4
+      - name: Install micromamba, with which make installs the S3 server
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - name: Build the packages, and test them on minimal Debian systems
         run: make dist-test
       # CI tests only a debug build on amd64.
