@@ -133,7 +133,8 @@ def binary_inputs(table, folders=()):
     excluded += ["Sources/Simulation/*", "Sources/Executables/simulate/*", "Tests/Mutants/*", *MAINTAINER_PAGES]
     if not set(folders) & set(README_READERS):
         excluded.append("README.md")
-    # The interoperability tests start some of the Swift tests.
+    # The interoperability tests start some of the Swift tests, but no test of the simulator.
+    excluded.append("Tests/Unit/Simulation/*")
     if "Tests/Interop" not in folders:
         excluded += [f"{target}/*.swift" for target in table.targets.values()]
     return Inputs(excluded=(*excluded, *REPOSITORY_INPUTS))

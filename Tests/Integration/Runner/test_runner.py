@@ -316,6 +316,10 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(unaffected("Sources/Simulation/Simulation/Fault.swift"), others)
         self.assertEqual(unaffected("Tests/Integration/support/cluster.py"), simulations)
         self.assertEqual(unaffected("Tests/Integration/Mirroring/test_a.py"), simulations | others - {"mirror"})
+        self.assertEqual(unaffected("Tests/Unit/Simulation/SimulationTests/A.swift"), simulations | others)
+        self.assertEqual(
+            others - unaffected("Tests/Unit/Streams/StreamsDSLTests/A.swift"), {"interop", "debezium-sink"}
+        )
         self.assertEqual(unaffected("Tests/Docker/run"), simulations | others - {"containers"})
         self.assertEqual(unaffected("docs/quickstart.md"), simulations)
         self.assertEqual(others - unaffected("README.md"), {"containers", "streams"})
