@@ -14,15 +14,16 @@ public struct ClientStateMachine {
     let configuration: ClientConfiguration
     var network: NetworkClient
     var metadata: MetadataCache
-    /// The server that received the client's latest Metadata request, or nil if a current response has arrived.
+    /// The server to avoid for the next Metadata request. The client sets this value when it sends a Metadata request,
+    /// and clears the value when an up-to-date response arrives.
     ///
-    /// If the request fails or the response is outdated, the client prefers a different server for the next request,
-    /// because the first server may be isolated from the cluster:
+    /// The value thus stays set after a failed request or an outdated response. Both can mean that the server is
+    /// isolated from the cluster:
     ///
     /// - An isolated leader closes its connections on purpose, to make clients move to other brokers
     ///   (docs/design/replication.md).
-    /// - An isolated follower keeps returning outdated metadata. Its connection is often idle, so the client would
-    ///   otherwise choose that follower as the least loaded server for every request.
+    /// - An isolated follower keeps returning outdated metadata. The client normally chooses the least loaded server,
+    ///   so it could otherwise choose that idle follower for every request.
     private var avoidedMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?
@@ -184,11 +185,12 @@ extension ClientStateMachine {
         requestMetadata(from: peer, now: now)
     }
 
-    /// Sends a pending Metadata request as the first request on a connection that replaces a timed-out connection.
+    /// Sends the pending Metadata request, if any, right after the client has reconnected to a broker because of a
+    /// timeout.
     ///
-    /// A broker responds to the requests of a connection in order. If Produce requests time out on all connections, a
-    /// Metadata request that is queued behind them would also time out in every attempt, and the client would never
-    /// learn of a new leader.
+    /// The Metadata request must be the first request on the new connection, because a broker responds to requests in
+    /// order. Behind Produce requests that keep timing out, the Metadata request would time out too. If that happened
+    /// on all connections, the client would never discover a new leader.
     private mutating func refreshMetadataAfterTimeout(of peer: Peer, now: Instant) {
         guard case .node = peer, metadata.isAwaitingRefresh, needsMetadata else { return }
         requestMetadata(from: peer, now: now)

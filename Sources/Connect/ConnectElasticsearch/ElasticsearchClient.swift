@@ -77,7 +77,8 @@ struct ElasticsearchClient {
         let existing = operations.indices.filter {
             if case .conflict = results[$0] { operations[$0].hasPositionAsID } else { false }
         }
-        // Read each document from the index that the response names, because the target may be an alias or data stream.
+        // Fetch the existing documents that caused the conflicts. An operation's target may be an alias or a data
+        // stream, so take the name of the actual index from the bulk response.
         let documents = try fetchDocuments(
             existing.map {
                 (

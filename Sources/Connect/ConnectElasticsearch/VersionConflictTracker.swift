@@ -1,12 +1,13 @@
 internal import ConnectAPI
 
-/// A tracker that detects whether an Elasticsearch version conflict has caused data loss. The tracker applies if the
-/// sink uses record offsets as document versions (docs/design/connect.md).
+/// Detects whether an Elasticsearch version conflict has caused data loss (docs/design/connect.md). The tracker applies
+/// if the sink uses record offsets as document versions.
 ///
-/// A conflict is harmless if the task is resending old records, because the stored document then came from a later
-/// record of the same partition. The document's version is the offset of that later record. The tracker therefore
-/// expects the task to reach a record for the same document at that offset. If no such record arrives, the rejected
-/// record was not outdated, and its data is lost.
+/// For example, Elasticsearch rejects the record at offset 5, because the stored document has version 9. The tracker
+/// then waits for the task to reach offset 9 of the partition:
+///
+/// - If that offset has a record for the same document, the rejected record was outdated, and the conflict is harmless.
+/// - Otherwise, the stored document has a different origin, and the data of the rejected record is lost.
 struct VersionConflictTracker {
     /// A record that the server has not written, because its document has a higher version.
     struct Conflict: Hashable {

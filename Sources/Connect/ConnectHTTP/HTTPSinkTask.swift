@@ -111,9 +111,11 @@ final class HTTPSinkTask: SinkTask {
         return batches
     }
 
-    /// Sends a batch to the HTTP endpoint. If the endpoint rejects a batch of one record, this method passes the record
-    /// to the errant record reporter or applies `behavior.on.error`. The method throws all other errors, because the
-    /// task would otherwise skip every record during an outage.
+    /// Sends a batch to the HTTP endpoint.
+    ///
+    /// If the batch has a single record and the endpoint rejects its contents, the record goes to the errant record
+    /// reporter. Without a reporter, `behavior.on.error` applies. This method throws all other errors, so that an
+    /// outage of the endpoint never causes the task to skip records.
     private func deliverBatch(_ batch: RequestBatch) throws(ConnectError) {
         do { try sendRequest(batch) } catch {
             guard error.kind == .data, batch.records.count == 1 else { throw error }

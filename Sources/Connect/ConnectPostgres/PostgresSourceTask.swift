@@ -13,8 +13,8 @@ final class PostgresSourceTask: VerifiableSourceTask {
     /// The maximum interval between two checks of PostgreSQL's system catalogs, as a multiple of
     /// `status.update.interval.ms`. With the default of that setting, the interval is one minute.
     private static let idleIntervalsPerCheck = 6
-    /// After a check of PostgreSQL's system catalogs, the task waits this many times the check's duration before the
-    /// next check.
+    /// Limits the time that the task spends on checks of PostgreSQL's system catalogs. The pause between two checks is
+    /// the duration of the last check multiplied by this factor, within the bounds in `checkInterval`.
     private static let checkPauseFactor = 100
     private static let serverProbeInterval = Duration.seconds(1)
 

@@ -195,13 +195,12 @@ public protocol Flusher: AnyObject, Sendable {
     /// in order, after all previously requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// The time at which the flusher last made progress on its pending fsyncs, or nil if no fsync is pending.
+    /// The time at which the flusher last made progress, or nil if no requested fsync is running or waiting.
     /// Thread-safe.
     ///
-    /// Normally, this is the start time of the oldest running fsync.
-    ///
-    /// The flusher also runs other blocking tasks (see `perform`), and the pending fsyncs can be queued behind such a
-    /// task. The value is then the time at which the task started, or at which it last completed an fsync of its own.
+    /// - Normally, the value is the start time of the oldest running fsync.
+    /// - If the requested fsyncs are waiting for another blocking task (see `perform`), the value is the start time of
+    ///   that task. The value advances each time the task itself completes an fsync.
     var busySince: Instant? { get }
 
     /// Adds `count`, which may be negative, to the number of files whose sync has been postponed. The broker can

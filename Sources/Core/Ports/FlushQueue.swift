@@ -29,7 +29,8 @@ public struct FlushQueue: Sendable {
         fileprivate let count: Int
         /// True while this `SyncBatch` has unfinished fsyncs. The value is false if only `work` remains to be done.
         fileprivate var isSyncing: Bool
-        /// The time at which the batch started, or at which it last completed an fsync.
+        /// The time at which the latest fsync of this `SyncBatch` completed. Until the first fsync completes, the value
+        /// is the time at which the `SyncBatch` started.
         fileprivate var lastProgress: Instant
     }
 
@@ -46,10 +47,11 @@ public struct FlushQueue: Sendable {
     /// fsyncs (`SyncBatch`) are running, the value comes from the group that has gone longest without progress.
     public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The time since which the pending sync requests have made no progress, or nil if no sync request is pending.
+    /// The time at which the queue last made progress, or nil if no sync request is running or waiting.
     ///
-    /// If an fsync is running, the value equals `busySince`. Unlike `busySince`, this property also has a value while
-    /// sync requests wait behind other blocking work (see `add(work:)`).
+    /// - If an fsync is running, the value equals `busySince`.
+    /// - If the sync requests are waiting for another blocking task (see `add(work:)`), the value is the time of that
+    ///   task's last progress.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }

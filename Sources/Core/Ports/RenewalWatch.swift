@@ -16,8 +16,9 @@ public struct RenewalWatch: Sendable {
     /// The hash of the credential files' contents at the last check, or nil if the files could not be read.
     private var contentHash: Int?
     private var isLoadPending = false
-    /// Counts the checks for changed credential files since a reload rejected the files as invalid. The count wraps
-    /// around to zero at `checksPerRejection`. The value is nil if the last reload did not reject the files.
+    /// Counts the periodic checks since the credential files were rejected as invalid. When the count reaches
+    /// `checksPerRejection`, the files are loaded again and the count restarts at zero. The value is nil if the last
+    /// reload accepted the files.
     private var checksSinceRejection: Int?
 
     /// - Parameter contentHash: The hash of the contents of the credential files that are currently loaded.

@@ -30,8 +30,8 @@ public protocol TLSContext: AnyObject, Sendable {
     /// The latest `notBefore` time in the endpoint's certificate chain, or nil if the endpoint has no certificate.
     var validFrom: Timestamp? { get }
 
-    /// The total validity period of the first certificate to expire, among the certificates in the endpoint's chain.
-    /// Nil if the endpoint has no certificate.
+    /// The total validity period of the endpoint's certificate, or nil if the endpoint has no certificate. For a
+    /// certificate chain, the value comes from the certificate that expires first.
     var lifetime: Duration? { get }
 
     /// Warnings about TLS settings that are unsupported and therefore ignored.
@@ -68,9 +68,9 @@ extension Transport {
 }
 
 extension TLSSettings {
-    /// A copy of these settings that lets a reloaded certificate have a different distinguished name and different
-    /// subject alternative names. Clients and HTTP servers use the copy, because only broker listeners restrict such
-    /// changes.
+    /// A copy of these settings that allows a certificate reload to change the distinguished name and the subject
+    /// alternative names. Only broker listeners restrict these changes, so clients and HTTP servers use this more
+    /// permissive copy.
     public var allowingNameChanges: TLSSettings {
         var settings = self
         (settings.allowsDNChanges, settings.allowsSANChanges) = (true, true)

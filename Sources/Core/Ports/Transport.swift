@@ -184,8 +184,8 @@ public enum HandOffDecision: Hashable, Sendable {
     public static let prefixBytesMax = 32
 }
 
-/// The choice of when a listener starts to accept connections on the port that it has bound. Until then, the kernel
-/// refuses connections to the port.
+/// Determines when a listener starts to accept connections. While the listener has only bound its port, the kernel
+/// refuses connections to that port.
 public enum ListenMode: Sendable {
     case immediate
     /// The listener accepts connections only after a call to `Listener.startListening`.

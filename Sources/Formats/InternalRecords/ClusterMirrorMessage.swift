@@ -29,8 +29,8 @@ public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// A planned switchover from the source cluster to the destination cluster is in progress. The mirror makes the
     /// source topic read-only, and copies the remaining records.
     case switching = 5
-    /// The failover is in progress. The replicas truncate their logs to a transactionally consistent set of end
-    /// offsets. The group coordinators commit the consumer group offsets that match these end offsets.
+    /// The failover is in progress. The destination's replicas truncate their logs, so that each transaction is either
+    /// complete or absent. The group coordinators commit consumer group offsets that match the truncated logs.
     case stopping = 6
     /// The failover is complete, and the topic is an ordinary, writable topic.
     case stopped = 7
@@ -73,8 +73,8 @@ public enum ClusterMirrorAction: Int8, Sendable {
     case verifySwitch = 9
 }
 
-/// The operator's choice of the offsets to which a failover truncates mirrored topics that contain transactions
-/// (decision 0501).
+/// The operator's choice of how a failover handles transactions that were only partly mirrored. The choice determines
+/// how far the failover truncates the mirrored logs (decision 0501).
 public enum FailoverChoice: Int8, Sendable {
     /// The logs are truncated so that no transaction is split, as with `exact`. However, the failover is rejected if
     /// the truncation would remove more than a few seconds' worth of mirrored records.
@@ -102,8 +102,8 @@ extension ClusterMirrorChangeResult: ClusterMirrorMessage {}
 extension ClusterMirrorCommand: ClusterMirrorMessage {}
 extension ClusterMirrorResult: ClusterMirrorMessage {}
 
-/// A `ClusterMirrorQuery` is sent as a tagged field of a DescribeCluster request, and so is a `ClusterMirrorCommand`.
-/// The query and its response use their own tag, so that the receiver can distinguish a query from a command.
+/// `ClusterMirrorQuery` and its response use a different tag than the other mirror messages. Both queries and commands
+/// are sent as tagged fields of a DescribeCluster request, so the receiver needs the tag to distinguish them.
 extension ClusterMirrorQuery: ExtensionMessage {
     public static var tag: UInt32 { 0x4da1 }
 }
@@ -176,11 +176,11 @@ extension MirroredTopicState.PartitionCut {
     /// whose offsets have this value.
     public static let unlimited: Int64 = 1 << 62
 
-    /// True while this partition must keep all its records at the start of a failback.
+    /// True while the mirror must leave this partition's local log unchanged, at the start of a failback.
     ///
-    /// In a failback, this cluster starts to mirror a topic back from the cluster to which the topic had failed over.
-    /// The mirror must first find the offset at which the two clusters' logs diverge. Until then, it neither truncates
-    /// the local log nor appends to it.
+    /// A failback follows a failover: this cluster was the topic's source, and now mirrors the topic from the other
+    /// cluster. The mirror must first find the offset at which the two clusters' logs diverge. Until then, the mirror
+    /// neither truncates the local log nor appends to it.
     public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
 }
 

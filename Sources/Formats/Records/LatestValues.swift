@@ -1,20 +1,20 @@
 internal import Bytes
 package import Model
 
-/// The offsets of the values that compaction must retain in a log: the latest committed value of each key.
+/// A map from each record key in a log to the offset of the key's latest committed value. The caller adds the log's
+/// records in offset order.
 ///
-/// Compaction removes a committed value only if a later committed record has the same key. When one log has a value
-/// that another log lacks, a comparison of the two logs uses this type to decide whether compaction explains the
-/// difference (docs/design/storage.md). The caller adds the records of one log in offset order.
+/// The map is used to compare two logs (docs/design/storage.md). If one log lacks a value, compaction may have removed
+/// that value. But compaction always keeps a key's latest committed value, so it cannot explain a missing latest value.
 ///
-/// The type keeps a 64-bit hash of each key. After a hash collision, the latest value of a key can be missing, but a
-/// replaced value is never reported as the latest value.
+/// The map stores only a 64-bit hash of each key. A hash collision can drop a key from the map, but can never make an
+/// older value appear to be the latest value.
 package struct LatestValues: Sendable {
     /// The latest record that an open transaction has written for a key.
     private struct UncommittedRecord {
         let offset: Offset
-        /// True if `LatestValues` must remember this record as its key's latest value when the transaction commits.
-        /// False if `LatestValues` must forget the key at that point, for example because this record is a tombstone.
+        /// Determines what happens when this record's transaction commits. If true, the record's offset is stored as
+        /// the latest offset of its key. If false, as for a tombstone, the key's stored offset is removed.
         let isTrackedValue: Bool
     }
 
@@ -38,28 +38,30 @@ package struct LatestValues: Sendable {
 
     /// The offset of the first record that compaction is certain to keep, or nil if there is no such record.
     ///
-    /// Compaction keeps the latest committed record of each key. However, this property ignores a key that has a newer
-    /// record in an open transaction. If that transaction commits, compaction can remove the key's older record.
+    /// Such a record meets two conditions:
+    ///
+    /// - It is the latest committed record of its key.
+    /// - No open transaction has written the same key. Otherwise, a commit would make the record obsolete.
     package var firstRetainedOffset: Offset? {
         committed.lazy.filter { !hasUncommittedRecord(with: $0.key) }.map(\.value).min()
     }
 
-    /// Returns the offsets of the values that this log has and that the log `other` lacks. Only the latest committed
-    /// value of each key counts. Two values are considered equal if they have the same key and offset.
+    /// Returns the offsets of the latest committed values that `other` lacks. A value counts as missing if `other` has
+    /// no offset, or a different offset, for the value's key.
     package func offsets(missingFrom other: LatestValues) -> [Offset] {
         committed.compactMap { hash, offset in other.committed[hash] == offset ? nil : offset }
     }
 
-    /// Adds the next record of the log, which must not be a control record. When the record is committed, its offset is
+    /// Adds the next record of the log, which must not be a control record. Once the record is committed, its offset is
     /// stored as the latest offset of its key.
     ///
-    /// A tombstone only removes the key's stored offset. Replicas remove tombstones at different times, so a comparison
-    /// of two replicas must not expect both replicas to have the tombstone.
+    /// A tombstone removes its key's stored offset, and is not stored itself. Replicas compact tombstones away at
+    /// different times, so storing tombstones would make healthy replicas appear to differ.
     ///
     /// - Parameter record: The record. A record without a key is ignored.
     /// - Parameter producer: The producer whose transaction contains the record, or nil if the record is already
     ///   committed.
-    /// - Parameter isTracked: If false, the record only removes the key's stored offset, as a tombstone does.
+    /// - Parameter isTracked: If false, the record is treated like a tombstone.
     package mutating func add(
         _ record: Record, inTransactionOf producer: ProducerID?, isTracked: Bool
     ) {

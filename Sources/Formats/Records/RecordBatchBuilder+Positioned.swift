@@ -1,8 +1,8 @@
 public import Bytes
 public import Model
 
-/// Builders for record batches that already have their final base offset and leader epoch. These builders are needed
-/// for logs that do not assign these two fields on append.
+/// Methods that build a record batch with a given base offset and leader epoch. Use these methods if the log will
+/// append the batch unchanged, instead of assigning these two fields itself.
 extension RecordBatchBuilder {
     /// Builds the marker that ends a producer's transaction at `offset`.
     public static func endTransaction(

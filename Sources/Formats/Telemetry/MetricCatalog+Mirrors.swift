@@ -1,5 +1,5 @@
-/// The metrics of cluster mirrors. Only the broker that coordinates a mirror exports that mirror's series, and only
-/// while the mirror has a topic that has not failed over.
+/// The metrics of cluster mirrors. Each mirror is coordinated by one broker, and only that broker exports the mirror's
+/// metrics. The metrics are absent if the mirror has no topics, or if all its topics have failed over.
 extension MetricCatalog {
     public static let mirrorLagRecords = MetricDefinition(
         "martlet_mirror_lag_records", .gauge, labels: ["mirror"],

@@ -5,9 +5,11 @@ internal import Wire
 extension CreateTopicsRequest.CreatableTopic {
     private static let attachmentTag: UInt32 = 0x4d66
 
-    /// The topic ID and the first leader epoch for a topic that is created on top of existing remote segments in a
-    /// bucket (docs/design/tiered-storage.md). Both are sent in a private tagged field, which Apache Kafka ignores. The
-    /// value is nil if the field is missing or too short.
+    /// The topic ID and the first leader epoch that the new topic must use. These values are set if the new topic takes
+    /// over segments that already exist in tiered storage (docs/design/tiered-storage.md).
+    ///
+    /// The values are sent in a Martlet-specific tagged field, which Apache Kafka ignores. This property is nil if the
+    /// field is missing or too short.
     public var attachment: (id: TopicID, leaderEpoch: LeaderEpoch)? {
         get {
             guard

@@ -2,12 +2,13 @@ internal import Bytes
 public import Model
 public import Wire
 
-/// The node id and cluster of the server on a connection, sent as a tagged field of the ApiVersions response
+/// A server's node ID and a hash of its cluster ID, sent as a tagged field of the ApiVersions response
 /// (docs/design/requests.md).
 ///
-/// A node or client compares the identity with the identity that it expects, because stale DNS entries can lead a
-/// connection to the wrong node. ApiVersions precedes authentication, so the field holds a hash of the cluster id and
-/// not the id.
+/// A stale DNS entry can lead a connection to the wrong server. The connecting node or client uses this field to check
+/// that it has reached the expected server.
+///
+/// The cluster ID is hashed because unauthenticated clients also receive the ApiVersions response.
 public struct NodeIdentity: Hashable, Sendable {
     /// The tag number of the node identity field, chosen far above the tags that Kafka assigns.
     public static let tag: UInt32 = 0x4d4e

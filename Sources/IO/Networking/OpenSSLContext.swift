@@ -86,7 +86,8 @@ final class OpenSSLContext: TLSContext {
             hash = nil
         }
         guard watch.withLock({ $0?.renewal.filesRead(contentHash: hash) }) == true else { return }
-        // Run the reload on `pool`, which serializes it with the reloads that change the TLS settings.
+        // A change of the TLS settings also reloads the stores, and does so on `pool`. Use `pool` here too, so that two
+        // reloads never run at the same time.
         pool.run { [self] in
             let wanted = watch.withLock { $0?.settings } ?? settings
             let result = load(wanted, validateOnly: false)
@@ -111,8 +112,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     private(set) var expiresAt: Timestamp?
     /// The latest `notBefore` time of any certificate in this context's own certificate chain. Written only by `init`.
     private(set) var validFrom: Timestamp?
-    /// The time from `notBefore` to `notAfter` of the certificate that expires first in this context's own certificate
-    /// chain. Written only by `init`.
+    /// The length of a certificate's validity period, from `notBefore` to `notAfter`. If this context's own chain has
+    /// several certificates, the value describes the certificate that expires first. Written only by `init`.
     private(set) var lifetime: Duration?
 
     init(_ settings: TLSSettings) throws(TLSError) {
@@ -227,8 +228,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         return validFrom <= now && now < expiresAt
     }
 
-    /// Checks that peers that accept the previous certificate also accept the new certificate. The new certificate must
-    /// be valid now, and must keep the subject and the alternative names (KIP-226, KIP-978).
+    /// Checks that the new certificate can replace the previous certificate without being rejected by peers. The new
+    /// certificate must be valid now, and must keep the subject and the alternative names (KIP-226, KIP-978).
     func validateReplacement(after previous: TLSConfigSnapshot) throws(TLSError) {
         guard (settings.keyStore == nil) == (previous.settings.keyStore == nil) else {
             throw TLSError("ssl.keystore: a key store cannot be added or removed at run time")

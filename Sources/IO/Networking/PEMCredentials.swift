@@ -54,8 +54,9 @@ public struct PEMCredentials: Sendable {
         else { throw TLSError("OpenSSL could not convert the key store or trust store to PEM") }
     }
 
-    /// Generates a certificate authority, and a key and certificate for `localhost` and the loopback addresses. The
-    /// authority's key is discarded, so a client that trusts the authority trusts no other certificate.
+    /// Generates a certificate authority (CA), a server key and a server certificate. The certificate is valid for
+    /// `localhost` and the loopback addresses. The CA's private key is then discarded, so nobody can use the CA to sign
+    /// another certificate.
     public init(generatingForLoopbackValidForDays days: Int32) throws(TLSError) {
         let generated = unsafe ctls_generate_loopback_credentials(days)
         // SAFETY: `TLSStream.text` frees the C strings that the call above has returned.

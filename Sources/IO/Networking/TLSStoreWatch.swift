@@ -4,8 +4,8 @@ internal import Ports
 /// The state with which one TLS context watches its key store and trust store.
 struct TLSStoreWatch: Sendable {
     var renewal: RenewalWatch
-    /// The TLS settings that were last requested for the context, even if the context has rejected their key store or
-    /// trust store.
+    /// The most recently requested TLS settings. These settings may not be in effect, because the TLS context may have
+    /// rejected their key store or trust store.
     private(set) var settings: TLSSettings
     let report: @Sendable (TLSReloadResult) -> Void
 

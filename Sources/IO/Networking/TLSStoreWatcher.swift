@@ -26,12 +26,12 @@ final class TLSStoreWatcher: Sendable {
         }
     }
 
-    /// Reads the key store and the trust store of `settings`.
+    /// Reads the key store and the trust store that `settings` names.
     ///
-    /// If the files are invalid, this method looks for a client or an HTTP server in this process that has the same
-    /// settings. It returns the valid stores that this client or server is still using. The process can thus keep
-    /// creating new clients, for example for a Connect task. The method reports no error in that case, because the
-    /// existing client or server already reports the invalid files.
+    /// If the files are invalid, this method falls back to stores that were loaded earlier. It takes these stores from
+    /// a TLS context in this process that has the same settings. The process can thus keep creating clients, for
+    /// example for a Connect task. The fallback reports no error, because the existing context already reports the
+    /// invalid files.
     func latestValidSnapshot(of settings: TLSSettings) throws(TLSError) -> TLSConfigSnapshot {
         do { return try TLSConfigSnapshot(settings) } catch {
             let inUse = entries.withLock { $0 }.compactMap { $0.context?.loaded }

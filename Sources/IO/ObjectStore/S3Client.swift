@@ -51,7 +51,7 @@ package final class S3Client {
     private let objectHeaders: [HTTPHeaderField]
     private let sendsCRC32C: Bool
     private var provider: CredentialsProvider
-    /// False once the store has accepted an upload request without returning the request's CRC-32C.
+    /// True if the object store has confirmed every successful upload so far by returning the upload's CRC-32C.
     private(set) var areUploadsVerified = true
 
     package convenience init(
@@ -133,7 +133,8 @@ package final class S3Client {
     package func metadataValue(named name: String, of key: String) throws(ObjectStoreError)
         -> String?
     {
-        // Request one byte instead of sending HEAD, because the response to HEAD has no error code.
+        // Use a one-byte GET instead of HEAD. S3 returns error codes such as `NoSuchKey` in the response body, and a
+        // HEAD response has no body.
         let operation = Operation(
             method: "GET", key: key, headers: [HTTPHeaderField("range", "bytes=0-0")],
             timeout: Self.timeout(forBytes: 0))

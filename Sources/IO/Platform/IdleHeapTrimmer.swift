@@ -4,8 +4,8 @@ public import Ports
 
 /// A timer that returns the allocator's free pages to the kernel when the process has become idle.
 ///
-/// By itself, glibc returns only the free memory at the top of a heap. A burst of small allocations, such as the
-/// batches in the logs' in-memory tails, would therefore stay resident long after the batches were freed.
+/// By itself, glibc returns only the free memory at the top of a heap. After a burst of small allocations, such as
+/// buffered record batches, the freed memory would therefore stay resident for a long time.
 public enum IdleHeapTrimmer {
     private static let interval = Duration.seconds(10)
     /// The process counts as idle if it has used less than this CPU time in one interval.

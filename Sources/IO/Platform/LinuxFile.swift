@@ -24,15 +24,15 @@ public final class LinuxFile: PageCachedFile {
     /// Whether the file tracks which byte ranges were read from disk and have not been verified yet.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
-    /// The byte ranges that existed before this process opened the file, and that have not been checked for corruption
-    /// yet. `markVerified` removes a range after the check.
+    /// The byte ranges that already existed when this process opened the file, and that have not been checked for
+    /// corruption yet. `markVerified` removes the checked ranges.
     ///
-    /// These ranges stay in the page cache when the file is closed. They are therefore stored separately from the
-    /// unverified ranges in `unchecked`, which are evicted from the page cache at that time.
+    /// Unlike the ranges in `unchecked`, these ranges are not evicted from the page cache when the file is closed.
     private let inherited = Mutex(UnverifiedRanges())
-    /// True if the file has byte ranges that have not been checked for corruption yet. The properties `unchecked` and
-    /// `inherited` store these ranges, each behind a lock. While this flag is false, the zero-copy send path can skip
-    /// both locks.
+    /// True if the file has byte ranges that have not been checked for corruption yet.
+    ///
+    /// These ranges are stored in `unchecked` and `inherited`, and reading either property takes a lock. This atomic
+    /// flag lets a zero-copy send avoid both locks when there are no such ranges.
     private let hasUnchecked = Atomic<Bool>(false)
     /// The error of the first failed sync. The lock is held during a sync, so that no concurrent sync misses the error.
     private let syncFailure = Mutex<FileError?>(nil)

@@ -17,8 +17,8 @@ internal import Synchronization
 public final class LinuxFlusher: Flusher {
     /// A handle through which a running `SyncBatch` notifies the flusher each time that an fsync has completed.
     struct Progress: Sendable {
-        /// The handle through which the blocking task on the current thread reports its completed fsyncs, or nil if the
-        /// thread is not running a blocking task of the flusher.
+        /// The handle for reporting completed fsyncs to the flusher. The value is set while the current thread runs a
+        /// closure that was passed to `perform`, and is nil otherwise.
         @TaskLocal static var ofCurrentTask: Progress?
 
         fileprivate let flusher: LinuxFlusher

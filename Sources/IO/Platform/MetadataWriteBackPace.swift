@@ -6,8 +6,8 @@ internal import Model
 /// directory blocks themselves are still dirty. Linux writes all of these blocks in one burst every 30 seconds. With
 /// 1,000 busy logs, that burst stalls a disk that allows 3,000 writes per second for half a second or more.
 struct MetadataWriteBackPace {
-    /// The minimum number of logs that must be waiting for a flush before `syncfs` is used. Below this number, there is
-    /// little dirty file system metadata. The kernel can write that metadata in one burst without delaying
+    /// The flusher calls `syncfs` to write dirty file system metadata only if at least this many logs are waiting for a
+    /// flush. Fewer logs produce so little dirty metadata that the kernel's own writeback does not delay produce
     /// acknowledgements.
     static let busyLogsMin = 128
     /// The number of fsyncs between two `syncfs` calls. Each fsync leaves about one dirty metadata block.

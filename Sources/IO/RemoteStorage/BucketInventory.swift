@@ -11,7 +11,7 @@ public struct ListedSegment: Hashable, Sendable {
     public fileprivate(set) var sizes: [RemoteObjectKind: Int64] = [:]
     /// True if the bucket has an object that marks the segment as deleted.
     public fileprivate(set) var isDeleted = false
-    /// The start offsets of all segments that the bucket's listing contains for this segment's partition.
+    /// The start offsets of all segments of the same partition in the bucket.
     fileprivate(set) var partitionStartOffsets: Set<Offset> = []
 
     /// True if the segment has a manifest. Otherwise its upload or its deletion has not finished.
@@ -26,7 +26,9 @@ public struct BucketInventory: Sendable {
     /// cluster that may write to the bucket's prefix.
     public private(set) var foreignKeys: [String] = []
 
-    /// - Parameter objects: The objects in the order of their keys.
+    /// Groups the objects of a bucket by segment.
+    ///
+    /// - Parameter objects: The bucket's objects, sorted by key.
     public init(_ objects: [ObjectSummary], keys: RemoteObjectKeys) {
         for object in objects where object.key != keys.ownerKey {
             let parsed = keys.parse(object.key)
@@ -102,7 +104,8 @@ extension RemoteStorageManager {
 }
 
 extension RemoteStorageError {
-    /// True if an object is missing or corrupt. Other errors leave the object's state unknown.
+    /// True if this error shows that an object in the bucket is missing or corrupt. After any other error, the object
+    /// may still be intact.
     public var isDamage: Bool {
         switch self {
         case .store(let error): error.kind == .noSuchKey

@@ -68,12 +68,12 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // Start with the pairs in which one segment is already in the remote log metadata (`isOtherIndexed`). If such a
-        // pair conflicts, its second segment comes from another cluster. `compare` then skips all later pairs that
-        // contain this foreign segment.
+        // Sort the pairs of overlapping segments, so that the pairs with a trusted segment are compared first. A
+        // segment is trusted if it is already in the remote log metadata (`isOtherIndexed`).
         //
-        // In the opposite order, the foreign segment could first conflict with a valid segment that is not in the
-        // metadata yet. Both segments would then be rejected.
+        // A segment that conflicts with a trusted segment must come from another cluster. `compare` excludes such a
+        // foreign segment from all later comparisons. In a different order, the foreign segment could first be compared
+        // with a valid segment that is not trusted yet. Both segments would then be rejected.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }

@@ -25,7 +25,8 @@ extension RemoteStorageManager {
         let manifest: SegmentManifest
     }
 
-    /// The sizes in bytes of the first request and the largest request in the search for a batch.
+    /// The number of bytes that each request downloads while `findBatch` searches a remote segment for a batch. The
+    /// number starts at `first`, and doubles with each request up to `largest`.
     private static let headerSearchBytes = (first: 8 << 10, largest: 8 << 20)
 
     /// Derives a segment's metadata from its manifest, in the same way as `readMetadata`, and verifies the end offset.
@@ -44,8 +45,9 @@ extension RemoteStorageManager {
                 switch result.map(\.header.lastOffset) {
                 case .success(let last):
                     completion(.success(describe(stated, named: segment.name, endingAt: last)))
-                // Without the encryption key, the end offset cannot be checked, so accept the manifest's value. Every
-                // later read of the segment reports the missing key.
+                // The segment cannot be decrypted, so its last batch cannot be read. Accept the end offset from the
+                // segment's manifest without verifying it. Any later read of the segment will report the encryption
+                // error.
                 case .failure(.encryption):
                     completion(.success(DescribedSegment(metadata: stated, damage: nil)))
                 case .failure(let error) where error.isDamage:

@@ -32,8 +32,10 @@ extension RemoteStorageManager {
     /// The maximum number of bytes that one request downloads when an uploaded object is read back for verification.
     private static let readBackBytes: Int64 = 8 << 20
 
-    /// Uploads `content` under `key`, which no other object may use. Unless the object store verifies uploads itself,
-    /// this method then reads the object back, and fails with `corrupt` if the bytes differ.
+    /// Uploads `content` under `key`, and verifies the upload. The caller must not use `key` for any other object.
+    ///
+    /// If the object store does not verify uploads itself, this method reads the object back, and fails with `corrupt`
+    /// if the bytes differ.
     public func writeVerified(
         _ content: any ObjectContent, to key: String, completion: @escaping Completion<Void>
     ) {

@@ -54,8 +54,8 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Verifies a remote segment's transaction index, producer snapshot and leader epochs. A local log needs these
-    /// files in order to start at the end of that segment. This method downloads no records.
+    /// Verifies a remote segment's transaction index, producer snapshot and leader epochs, without downloading any
+    /// records. A replica needs these three files to start a local log at the offset where the remote segment ends.
     public func verifyEndState(
         of segment: RemoteSegmentMetadata, at objects: RemoteSegment,
         completion: @escaping Completion<Void>

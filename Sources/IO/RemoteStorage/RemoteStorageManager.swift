@@ -208,11 +208,11 @@ public final class RemoteStorageManager: Sendable {
 
     // MARK: Deleting
 
-    /// Writes a deletion mark, which is an empty object that shows that a segment is deleted although its objects still
-    /// exist (docs/design/tiered-storage.md).
+    /// Marks a segment as deleted by writing an empty marker object to the bucket (docs/design/tiered-storage.md). A
+    /// later call of `delete` removes the segment's data and the marker.
     ///
-    /// This method fails if the segment's object keys cannot be derived from its metadata. A later `delete` would fail
-    /// for the same reason, so the mark would never be removed.
+    /// This method fails if the segment's object keys cannot be derived from its metadata. `delete` would fail for the
+    /// same reason, so the marker would stay in the bucket forever.
     public func markAsDeleted(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {
         do { _ = try keyStems(of: segment) } catch { return completion(.failure(error)) }
         store.write(keys.deletionMarkKey(of: segment.name), bytes: .empty, mode: .overwrite) {

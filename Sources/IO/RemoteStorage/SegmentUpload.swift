@@ -56,14 +56,14 @@ public struct SegmentUpload: Sendable {
     /// The indexes in Kafka's formats. A missing index is stored as an empty index, except that a missing transaction
     /// index is omitted.
     public let indexes: [RemoteIndexKind: Source]
-    /// The number of bytes between two entries of the offset index. If this value is set and `log` is a file, the
-    /// upload builds the offset index and the time index from the batches, so that the indexes match the batches.
+    /// The number of bytes of record batches per entry in the offset index. If this value is set and `log` is a file,
+    /// the upload builds a new offset index and a new time index from the batches in that file.
     public var indexInterval: Int?
     /// An additional check that the upload runs on each batch header when it verifies the batch's CRC. The upload runs
     /// these checks only if the source of the batches (`log`) is a file.
     public var headerCheck: (any BatchHeaderCheck)?
-    /// Called if the upload finds a corrupt batch, with an offset that this batch should contain. The closure runs on a
-    /// thread of the object store's client.
+    /// Called if the upload finds a corrupt batch. The argument is the offset at which that batch was expected to
+    /// start. The closure runs on a thread of the object store's client.
     public var onCorruption: (@Sendable (Offset) -> Void)?
 
     public init(

@@ -21,7 +21,8 @@ package struct YAMLNode: Equatable, Sendable {
     /// The line on which the node starts, from 1.
     package let line: Int
 
-    /// Returns `text` as a scalar that every YAML 1.1 parser reads as this string. Only simple words have no quotes.
+    /// Formats `text` as a YAML string. A simple word is returned unchanged. Any other text is quoted and escaped, so
+    /// that a YAML 1.1 parser cannot mistake the text for a number, a Boolean, null or YAML syntax.
     package static func scalar(quoting text: String) -> String {
         let reserved = ["null", "true", "false", "yes", "no", "on", "off", "y", "n"]
         if text.first?.isLetter == true, !reserved.contains(text.lowercased()),

@@ -302,8 +302,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Stores `summary` in the command's result. The `rejection` message directs the operator to repeat the command
-    /// with an additional flag. If it is set, a real run fails with that message, and a dry run adds it as a warning.
+    /// Stores `summary` in the command's result. If `rejection` is set, this method throws an error with that message.
+    /// In a dry run, the method adds the message to the result's warnings instead.
     private func report(_ summary: [String], rejection: String?) throws(MirrorError) {
         result.summary = summary.map { $0.truncated(toBytes: 4_000) }
         guard let rejection else { return }
@@ -390,8 +390,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Marks the planned failover (`--switch`) as completed in the source cluster's configs of `topics`. If this config
-    /// change fails, the method only adds a warning, because the source's topics stay read-only either way.
+    /// Marks the planned failover (`--switch`) as completed in the configs of the source cluster's `topics`. If that
+    /// config change fails, this method only adds a warning, because the topics are already read-only.
     private func completeFences(
         of topics: [Identifier], with client: SourceCluster, then: @escaping () -> Void
     ) {
@@ -456,8 +456,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Begins the failover once all partition leaders have reported their copy progress, or at `deadline`. A partition
-    /// without a report is truncated to the offset that the mirror last stored in the metadata.
+    /// Waits until all partition leaders have reported their progress or `deadline` passes, then begins the failover. A
+    /// partition without a report is truncated to the offset that the mirror last stored in the metadata.
     private func stop(until deadline: Instant) throws(MirrorError) {
         guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
             throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")

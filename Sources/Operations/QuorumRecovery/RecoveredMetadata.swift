@@ -31,13 +31,14 @@ package struct RecoveredMetadata {
     /// such a partition is known to have all acknowledged records.
     package private(set) var unavailablePartitions: [TopicPartition] = []
 
-    /// Derives the records of the recovered snapshot from the surviving node's metadata image.
+    /// Builds a new metadata snapshot after the controller quorum was lost. The snapshot is based on `image`, the
+    /// metadata of a surviving node.
     ///
     /// - Parameter end: The highest offset and the highest Raft term that the surviving node has seen.
-    /// - Parameter lostBrokers: The brokers whose replicas are assumed to have been lost together with the controllers.
+    /// - Parameter lostBrokers: The brokers whose data is assumed to be lost.
     /// - Parameter survivor: The node on which the quorum is recovered.
-    /// - Parameter formerVoters: The voters of the lost quorum. These nodes might have lost their disks, so `survivor`
-    ///   is preferred over them as a partition's last known leader.
+    /// - Parameter formerVoters: The voters of the lost quorum, which might have lost their disks. When the recovery
+    ///   chooses a partition's last known leader, it prefers `survivor` over these nodes.
     /// - Parameter probedBrokers: The cluster's brokers, as reported by the brokers that are still running. The set can
     ///   contain brokers that are missing from `image`.
     /// - Throws: A failure if increasing an offset, an epoch or the next producer ID would exceed its maximum value.
@@ -87,11 +88,12 @@ package struct RecoveredMetadata {
         startDeletionHold(in: image, probedBrokers: probedBrokers)
     }
 
-    /// Appends the config records that forbid the brokers to delete logs until the operator confirms the recovered
-    /// metadata (see `DeletionHold`). These records overwrite the values from any earlier recovery.
+    /// Appends the config records that suspend log deletion until the operator confirms the recovered metadata (see
+    /// `DeletionHold`). These records overwrite the values from any earlier recovery.
     ///
-    /// The config lists every broker that may have logs. When the operator confirms the metadata, only the running
-    /// brokers are removed from that list. A broker that is down at that time stays on the list.
+    /// One config lists the brokers on which deletion is suspended. The list starts with every broker that may have
+    /// logs. The operator's confirmation removes only the running brokers from the list, so deletion stays suspended on
+    /// a broker that is down at that time.
     private mutating func startDeletionHold(in image: MetadataImage, probedBrokers: Set<BrokerID>) {
         var brokers = probedBrokers.union(image.deletionHold.brokers)
         brokers.formUnion(image.allBrokers.map(\.id))
@@ -121,8 +123,9 @@ package struct RecoveredMetadata {
         // Handle a partition that has lost its last leader and all members of its ISR and ELR. If only one replica is
         // left, make that replica the next leader.
         //
-        // That replica may have all records, although the recovered metadata lists it outside the ISR. The recovered
-        // metadata can include uncommitted changes, so the replica's removal from the ISR may never have taken effect.
+        // That replica may still have all records, although the recovered metadata shows it outside the ISR. The
+        // recovered metadata can include uncommitted changes, so the replica's removal from the ISR may never have
+        // taken effect.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

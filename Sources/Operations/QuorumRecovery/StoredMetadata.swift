@@ -99,8 +99,9 @@ package struct StoredMetadata {
         let snapshot = position
         var validBytes: Int64 = 0
         var logEnd = Offset.zero
-        // True if the log diverges from the snapshot at the snapshot's end offset, which means that a crash has
-        // interrupted the installation of that snapshot. The log's batches after that offset are then ignored.
+        // `isSuperseded` becomes true if the log does not match the snapshot at the snapshot's end offset. Such a
+        // mismatch means that the node crashed while it was replacing its log with the snapshot. The log is then
+        // obsolete, so its remaining batches are ignored.
         var isSuperseded = false
         var failure: (any Error)?
         try ReadOnlyLog(in: directory, on: fileSystem).forEachBatch { batch in
@@ -162,8 +163,9 @@ package struct StoredMetadata {
 
     /// Throws if the metadata log is damaged or has lost records at its end.
     ///
-    /// The log alone does not reveal such a loss, because it looks the same as a write that a crash has interrupted. So
-    /// this method also checks whether other files, such as the indexes, refer to offsets beyond the end of the log.
+    /// A log that has lost its last records looks the same as a log whose last write was interrupted by a crash. To
+    /// detect a loss, this method checks whether other files, such as the indexes, refer to offsets beyond the end of
+    /// the log.
     package func checkComplete(in logDirectory: String, on fileSystem: any FileSystem)
         throws(QuorumRecoveryError)
     {
@@ -213,8 +215,8 @@ package struct StoredMetadata {
         }
     }
 
-    /// Returns true if the segments contain only valid batches and at most one incomplete write at the end. Sets
-    /// `tornBytes` to the number of bytes that do not belong to a valid batch.
+    /// Returns true if the log's segments are intact. One incomplete write at the end of the log does not count as
+    /// damage. Sets `tornBytes` to the number of bytes after the valid batches.
     private mutating func hasValidTail(
         in directory: String, after validBytes: Int64, endingAt logEnd: Offset,
         _ fileSystem: any FileSystem
@@ -238,8 +240,11 @@ package struct StoredMetadata {
         return Self.isTornWrite(tail, at: max(logEnd, last.offset))
     }
 
-    /// Returns true if `tail`, the invalid bytes at the end of the log, can be the result of a crash during a write.
-    /// Such bytes are either all zeros, or the beginning of the batch at `offset` without any later batch.
+    /// Returns true if a crash during a write can explain `tail`, the invalid bytes at the end of the log. A crash can
+    /// leave two patterns:
+    ///
+    /// - All bytes are zero.
+    /// - The bytes are an incomplete batch with the base offset `offset`, and no valid batch follows.
     private static func isTornWrite(_ tail: SharedBytes, at offset: Offset) -> Bool {
         guard tail.count >= RecordBatchHeader.lengthPrefix,
             !(0..<tail.count).allSatisfy({ tail[$0] == 0 })

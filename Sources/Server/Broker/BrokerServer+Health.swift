@@ -7,8 +7,10 @@ internal import RequestDispatch
 internal import ServerCore
 
 extension BrokerServer {
-    /// Returns the cluster state from which this node computes its health metrics. The simulator calls this method. The
-    /// result includes the node's metadata even if that metadata is stale, whereas the metrics ignore stale metadata.
+    /// Returns this node's view of the cluster's health, for use by the simulator.
+    ///
+    /// The node computes its health metrics from the same data, with one difference: the metrics ignore stale cluster
+    /// metadata, but this method always includes the metadata.
     ///
     /// - Parameter runOnLoop: Runs a closure synchronously on one of the node's event loops.
     package func observeHealth(runOnLoop: (any EventLoop, () -> Void) -> Void)

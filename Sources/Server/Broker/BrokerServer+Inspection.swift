@@ -80,7 +80,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     /// The newest record batches of the partition log, which the log keeps in memory. Each element holds only whole
     /// batches.
     public var tail: [SharedBytes] = []
-    /// The offset up to which the replica may have acknowledged records, to its leader or to a producer.
+    /// An upper bound on the offsets that this replica has acknowledged. A follower acknowledges records to its leader,
+    /// and a leader acknowledges records to producers.
     public var acknowledgedEnd = Offset.zero
     /// The offset below which the log counts its records as durable.
     public var durableEnd = Offset.zero
@@ -145,7 +146,7 @@ public struct ShardStatus: Sendable {
 
 /// Read access to internal state for external invariant checkers, such as the simulator.
 extension BrokerServer {
-    /// This node's view of the quorum. Use only on the quorum loop.
+    /// This node's view of the quorum. Read this property only on the event loop that runs Raft.
     public var quorumStatus: NodeQuorumStatus {
         quorum.driver.take().query { raft in
             let election = raft.electionState
@@ -157,7 +158,7 @@ extension BrokerServer {
         }
     }
 
-    /// The current voters. Use only on the quorum loop.
+    /// The current voters. Read this property only on the event loop that runs Raft.
     public var quorumVoters: [ReplicaKey] {
         quorum.driver.take().raft.voters.voters.map(\.key)
     }

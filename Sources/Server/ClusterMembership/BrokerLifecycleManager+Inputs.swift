@@ -12,7 +12,8 @@ extension BrokerLifecycleManager {
         var appliedOffset = Offset.none
         /// The cordoned log directories, or nil if `metadata.version` does not support them (KIP-1066).
         var cordonedDirectories: [DirectoryID]?
-        /// True if every shard has applied a metadata image in which this broker is unfenced.
+        /// True if all of the broker's shards (the event loops that serve partitions) have applied metadata that shows
+        /// this broker as unfenced.
         var isUnfencedOnAllShards = false
     }
 
@@ -24,8 +25,8 @@ extension BrokerLifecycleManager {
         package var endpoints: [Endpoint]
         package let features: [(name: String, levels: ClosedRange<Int16>)]
         package let rack: Identifier?
-        /// The IDs of the log directories, including the failed directories whose ID is known. Heartbeats report which
-        /// directories have failed.
+        /// The IDs of the broker's log directories. A failed directory is included too if its ID is known. The broker
+        /// reports directory failures separately, in its heartbeats.
         package let directories: [DirectoryID]
         /// The broker epoch under which the directories were last used, or `.none` if they may have lost data.
         var previousEpoch = BrokerEpoch.none

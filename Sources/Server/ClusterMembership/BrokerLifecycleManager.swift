@@ -49,7 +49,8 @@ package final class BrokerLifecycleManager {
     private var idConflicts: BrokerIDConflictMonitor
     private var epoch = BrokerEpoch.none
     private var metadata = MetadataProgress()
-    /// True while the metadata loop is hung. The broker then sends no heartbeats, so that the controller fences it.
+    /// True while the event loop that replays the metadata log is hung. The broker then sends no heartbeats, so that
+    /// the controller fences the broker.
     var isSuspended = false
     /// Returns the reason why the quorum has no leader, if known.
     var quorumFailureCause: () -> String? = { nil }
@@ -65,13 +66,14 @@ package final class BrokerLifecycleManager {
     var registered: ((BrokerEpoch) -> Void)?
     /// Called when the controller no longer accepts the broker epoch.
     var registrationLost: (() -> Void)?
-    /// Called once, when both a heartbeat response and the shards' metadata show that this broker is unfenced.
+    /// Called once, when this broker can start to serve clients. At that point, a heartbeat response has reported the
+    /// broker as unfenced, and all event loops that serve partitions have applied that metadata change.
     var readyToServe: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
     var shutdownCompleted: (() -> Void)?
-    /// Called when a registration attempt fails and this broker already knows that another process uses its broker ID.
-    /// The argument is true if the active controller responded with DUPLICATE_BROKER_REGISTRATION, and false for any
-    /// other failure.
+    /// Called for each failed registration attempt once this broker has detected that another process uses its broker
+    /// ID. `hasReachedController` is true if the active controller responded with DUPLICATE_BROKER_REGISTRATION, and
+    /// false for any other failure.
     var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
     /// Called when this manager needs an immediate check of whether the storage is stalled. The callback must run the
     /// check and pass the result to `storageChecked`.

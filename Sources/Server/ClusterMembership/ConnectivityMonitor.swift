@@ -6,14 +6,14 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The monitor that runs two connectivity checks on a broker. The command-line tools detect the same problems, and
-/// these checks make the broker's health metrics agree with the tools (docs/design/health.md). Confined to the metadata
-/// loop.
+/// Runs two connectivity checks on a broker, for the broker's health metrics (docs/design/health.md):
 ///
-/// - If the broker cannot reach a controller, the monitor queries the other brokers to check whether they can. Their
-///   responses show whether this broker is isolated or the quorum is lost.
+/// - If the broker cannot reach a controller, the monitor checks whether the other brokers can reach a controller. The
+///   result shows whether this broker is isolated or the quorum is lost.
 /// - In a single-broker cluster, no other broker can test the broker's advertised address, so the monitor connects to
 ///   that address itself. It repeats this test until the test succeeds or a client has used an advertised address.
+///
+/// Use this class only on the event loop that replays the metadata log.
 final class ConnectivityMonitor {
     private static let interval = Duration.seconds(2)
     private static let requestTimeout = Duration.seconds(5)

@@ -6,15 +6,15 @@ internal import Raft
 internal import ServerCore
 
 extension ControlPlane {
-    /// Stops a combined broker and controller node from taking part in the quorum, because another running process has
-    /// the same node ID (docs/design/replication.md). Two processes that act as the same voter would break Raft's
-    /// majorities.
+    /// Stops Raft on this combined broker and controller node, because another running process has the same node ID
+    /// (docs/design/replication.md). If two processes acted as the same voter, Raft's majority decisions would be
+    /// unsafe.
     ///
-    /// The node's broker keeps trying to register, so that the active controller keeps reporting the duplicate ID. But
-    /// the node no longer learns from Raft which voter is the active controller, so the broker tries the voters in
-    /// turn.
+    /// The broker keeps trying to register, so that the active controller keeps reporting the duplicate ID. Without
+    /// Raft, the broker cannot look up the active controller, so it tries each voter in turn.
     ///
-    /// - Parameter hasReachedController: If false, the broker switches to the next voter.
+    /// - Parameter hasReachedController: True if the latest registration attempt reached the active controller. If
+    ///   false, the next attempt goes to the next voter.
     func isolateDuplicateController(hasReachedController: Bool) {
         guard controller != nil else { return }
         snapshots.stop()

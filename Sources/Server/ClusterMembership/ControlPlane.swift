@@ -200,8 +200,8 @@ package final class ControlPlane {
         }
     }
 
-    /// Sets the callbacks that connect the `BrokerLifecycleManager` to the Raft driver, which runs on the same event
-    /// loop, and to the components on the metadata loop.
+    /// Sets the callbacks that connect `manager` to the Raft driver and to this `ControlPlane`. The manager and the
+    /// driver share an event loop. The `ControlPlane` runs on the event loop that replays the metadata log.
     private func attach(_ manager: BrokerLifecycleManager, to driver: RaftDriver) {
         let (me, lifecycle) = (WeakLoopBound(self, on: loop), LoopBound(manager, on: driver.loop))
         let listener = node.configuration.controllerListenerNames.first ?? ""
@@ -324,9 +324,9 @@ package final class ControlPlane {
     /// Removes the broker epoch from the registration file in each log directory. Called before the broker requests a
     /// controlled shutdown.
     ///
-    /// A broker that reports its previous epoch at startup counts as having shut down cleanly. After this call, only
-    /// the clean shutdown marker can supply that epoch. A broker that is killed during the shutdown writes no marker,
-    /// so its shutdown counts as unclean.
+    /// The removal ensures that an interrupted shutdown counts as unclean. A shutdown counts as clean if the restarted
+    /// broker reports its previous epoch. The broker reads that epoch from the clean shutdown marker or from the
+    /// registration file. If the broker is killed during the shutdown, neither file has the epoch.
     private func withdrawStoredRegistration(then completion: @escaping () -> Void) {
         var missing = 1
         let directoryDone = {

@@ -74,8 +74,11 @@ final class ControllerRegistrationManager {
         loop.scheduleTimer(at: loop.now + Self.reregistrationDelay) { [weak self] in
             self?.register()
         }
-        // An idle quorum may commit nothing for a long time, so a timer must detect the end of the conflict. If this
-        // process is not registered by then, the commit of its registration triggers the check.
+        // Check later whether another process still uses this controller's ID. That check normally runs after each
+        // metadata change, but an idle cluster may have no changes for a long time. So also set a timer.
+        //
+        // If this process is still unregistered when the timer fires, the timer does nothing. The coming registration
+        // will change the metadata, and will thus trigger the check.
         loop.scheduleTimer(at: loop.now + Self.conflictTimeout) { [weak self] in
             guard let self, isRegistered, !isStopped else { return }
             checkForDuplicate()

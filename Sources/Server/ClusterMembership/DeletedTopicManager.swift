@@ -8,14 +8,14 @@ internal import ServerCore
 internal import Telemetry
 internal import WireMessages
 
-/// The component that keeps the logs of deleted topics on a broker, and restores the logs if a topic is undeleted
-/// (docs/design/replication.md and decision 0154). Confined to the metadata loop.
+/// Retains the logs of deleted topics on a broker, and restores the logs if a topic is undeleted
+/// (docs/design/replication.md and decision 0154). Use this class only on the event loop that replays the metadata log.
 ///
 /// While the cluster has a deleted topic, the manager periodically does the following:
 ///
-/// - It lets each shard make progress on restoring the logs of undeleted topics.
-/// - It lets each log directory release the kept logs that are no longer needed.
-/// - It reports to the controller which logs this broker has kept, if the metadata does not show that yet.
+/// - It makes the broker's event loops continue to restore the logs of undeleted topics.
+/// - It makes each log directory release the retained logs that are no longer needed.
+/// - It reports the retained logs to the controller, unless the cluster metadata already lists them.
 final class DeletedTopicManager {
     private typealias Copy = DeletedTopicReport.PartitionCopy
 

@@ -4,8 +4,9 @@ internal import Model
 internal import ServerCore
 internal import Telemetry
 
-/// Derives from heartbeat responses whether other nodes can reach this broker, and how old this broker's metadata is.
-/// Publishes both values in `NodeHealth`. Confined to the quorum loop.
+/// Uses the controller's heartbeat responses to determine two values: whether other nodes can reach this broker, and
+/// how old this broker's metadata is. The monitor publishes both values in `NodeHealth`. Use the monitor only on the
+/// event loop that runs Raft and the heartbeats.
 final class HeartbeatHealthMonitor {
     private let node: Node
     private var freshness = MetadataFreshness()

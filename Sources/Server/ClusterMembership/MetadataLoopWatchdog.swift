@@ -2,21 +2,23 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// The detector of a hung metadata loop. Confined to the quorum loop.
+/// Detects a hang of the metadata loop, which is the event loop that runs the controller and replays the metadata log.
 ///
-/// Raft and the broker heartbeats keep running when the metadata loop hangs. Without this watchdog, the node would look
-/// healthy, and would remain the leader of the quorum and of its partitions forever (decision 0510).
+/// Raft and the broker heartbeats run on another event loop, so they continue during such a hang. Without this
+/// watchdog, the node would look healthy, and would remain the leader of the quorum and of its partitions forever
+/// (decision 0510). Use the watchdog only on Raft's event loop.
 ///
 /// The watchdog measures a hang in timer ticks instead of elapsed time. No ticks occur while the whole process is
 /// paused, so such a pause does not count as a hang.
 final class MetadataLoopWatchdog {
     private static let tickInterval = Duration.seconds(1)
-    /// The initial number of one-second timer ticks after which an unresponsive metadata loop counts as hung. The limit
-    /// doubles after each hang.
+    /// The initial limit on how long the metadata event loop may be unresponsive before it counts as hung. The unit is
+    /// timer ticks of one second. The limit doubles after each hang.
     static let initialTickLimit = 60
-    /// The maximum value of `tickLimit`. The metadata loop counts as hung if it does not respond for `tickLimit` timer
-    /// ticks. `tickLimit` doubles after each hang, so that work which is merely slow is not abandoned and repeated
-    /// forever.
+    /// The maximum value of the watchdog's timeout (`tickLimit`), in timer ticks of one second.
+    ///
+    /// The watchdog reports a hang if the event loop that applies metadata does not respond within the timeout. The
+    /// timeout doubles after each hang, so that a slow task eventually finishes in time.
     private static let tickLimitMax = 600
 
     private let loop: any EventLoop
@@ -24,8 +26,8 @@ final class MetadataLoopWatchdog {
     private let log: Log
     private let changed: (_ isHung: Bool) -> Void
     private var tickLimit = initialTickLimit
-    /// The number of timer ticks since the watchdog posted a probe task that the metadata loop has not run yet, or nil
-    /// if no probe is pending.
+    /// The watchdog tests the metadata event loop by queuing a task on it. This value is the number of timer ticks for
+    /// which that task has been waiting to run, or nil if no task is waiting.
     private var pendingTicks: Int?
 
     init(

@@ -73,9 +73,9 @@ package final class MetadataPublisher {
     private var hasNewCredentials = true
     /// The end offset and epoch that the local metadata log had at startup.
     ///
-    /// At startup, the broker's event loops get the newest SCRAM credentials in the local log. The publisher then
-    /// replays the same log. Until the replay reaches this position, the publisher's credentials may be older than the
-    /// credentials of the event loops, so the publisher must not send them.
+    /// The publisher must not publish SCRAM credentials until it has replayed the log up to this position. The broker
+    /// has already loaded the log's newest credentials at startup, and publishing earlier could replace them with older
+    /// credentials.
     var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
     /// True once the replay has reached `storedEnd`, the position at which the local metadata log ended at startup.
     ///
@@ -235,12 +235,12 @@ package final class MetadataPublisher {
         published?(delta)
     }
 
-    /// Reports to the `SetAsideRegistry` whether this broker must suspend the deletion of records, and logs any change.
-    /// Deletion is suspended after the controller quorum was recovered from metadata that may be outdated
+    /// Suspends or resumes the deletion of records on this broker, as `image` requires, and logs any change. Deletion
+    /// is suspended after the recovery of a lost controller quorum, because the recovered metadata may be outdated
     /// (`DeletionHold`).
     ///
-    /// Call this method before the shards apply `image`, because applying the image can already remove records from the
-    /// logs.
+    /// Call this method before the broker applies `image` to its partitions, because applying the image can itself
+    /// delete records.
     private func publishDeletionHold(of image: MetadataImage) {
         let wasHeld = node.setAside.isDeletionHeld == true
         let isHeld = image.deletionHold.covers(node.configuration.nodeID)

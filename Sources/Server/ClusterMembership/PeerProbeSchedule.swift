@@ -16,9 +16,9 @@ struct PeerProbeSchedule {
     private struct State {
         /// The number of ticks since the first probe that has not succeeded, or nil after a successful probe.
         var failingTicks: Int?
-        /// The number of timer ticks in which the peer had accepted a probe's connection, but had not responded yet.
-        /// Such a peer is probably just overloaded. These ticks are included in `failingTicks`, but do not count toward
-        /// the timeout after which the peer is declared unreachable.
+        /// The number of timer ticks spent waiting for a response after the peer had accepted the probe's connection.
+        /// Such a peer is probably overloaded rather than unreachable. The timeout check therefore subtracts these
+        /// ticks from `failingTicks`.
         var waitingTicks = 0
         /// The number of ticks since the last probe started.
         var ticksSinceProbe = PeerProbeSchedule.ticksBetweenProbes
@@ -95,9 +95,10 @@ struct PeerProbeSchedule {
         states[peer] = state
     }
 
-    /// The peers with which no probe has succeeded for at least the timeout, sorted by ID. One successful probe removes
-    /// a peer from this list. In contrast, a peer that `results` reports as unreachable needs `successesForRecovery`
-    /// successful probes in a row to count as reachable again.
+    /// The peers whose probes have been failing for at least `timeoutTicks`, sorted by ID.
+    ///
+    /// A single successful probe removes a peer from this list. The `results` property is stricter: it reports an
+    /// unreachable peer as reachable again only after `successesForRecovery` successful probes in a row.
     var failingPeers: [BrokerID] {
         states.filter { $1.failingTicks ?? 0 >= timeoutTicks }.map(\.key.id).sorted()
     }

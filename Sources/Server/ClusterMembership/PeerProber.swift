@@ -10,12 +10,15 @@ internal import ServerCore
 internal import Telemetry
 internal import WireMessages
 
-/// The driver of `PeerProbeSchedule`. One instance checks that this broker can connect to the inter-broker listeners of
-/// other brokers (docs/design/replication.md). Another instance checks that this voter can connect to the controller
-/// listeners of the other voters (docs/design/health.md). Confined to the metadata loop.
+/// Tests whether this node can connect to other nodes. `PeerProbeSchedule` decides when each node is probed.
 ///
-/// Each probe opens a new connection, authenticates like any other connection to that listener, and sends ApiVersions.
-/// A probe therefore also fails if a firewall blocks only new connections.
+/// - A broker probes the inter-broker listeners of other brokers (docs/design/replication.md).
+/// - A voter uses a separate instance to probe the controller listeners of the other voters (docs/design/health.md).
+///
+/// Each probe opens a new connection, authenticates, and sends ApiVersions. A probe therefore detects a firewall that
+/// blocks new connections while existing connections still work.
+///
+/// Use this class only on the event loop that replays the metadata log.
 final class PeerProber {
     private typealias Peer = PeerProbeSchedule.Peer
     private typealias Target = (peer: Peer, host: String, port: UInt16)

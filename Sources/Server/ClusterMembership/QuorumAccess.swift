@@ -1,7 +1,8 @@
 package import KRaftServer
 package import Ports
 
-/// The quorum's components that a request handler can use directly, without waiting for the metadata loop.
+/// Gives request handlers direct access to the Raft driver and the brokers' heartbeat sessions. With this access, a
+/// handler need not wait for the event loop that runs the controller.
 package struct QuorumAccess: Sendable {
     package let driver: LoopBound<RaftDriver>
     /// The heartbeat sessions of the brokers, or nil if the node does not have the controller role.

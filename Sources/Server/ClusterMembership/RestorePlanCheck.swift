@@ -3,12 +3,12 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The check that a node was restored from a backup with the same *restore plan* as the rest of its cluster
-/// (docs/design/backup.md). A restore plan consists of the restore point and the replica placement.
+/// Checks that all nodes of a cluster were restored from a backup with the same restore point and the same replica
+/// placement (docs/design/backup.md). These two settings are called the *restore plan*.
 ///
-/// A restore with an explicit cluster ID stores the plan as a cluster config in each node's bootstrap records. The
-/// first active controller writes its own bootstrap records to the metadata log. That controller's plan thus becomes
-/// the cluster's plan.
+/// If the operator specifies a cluster ID for the restore, each node stores its plan in its bootstrap metadata records.
+/// The first active controller writes its own plan to the metadata log as a cluster config. Each node then compares its
+/// plan with that config.
 struct RestorePlanCheck {
     private var ownPlan: String?
 

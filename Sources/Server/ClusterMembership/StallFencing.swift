@@ -28,11 +28,10 @@ enum StallFencing: Equatable {
         }
     }
 
-    /// Records that the controller has committed the test record that this broker requested.
+    /// Records that the controller has proved that its disks work, by committing a record at this broker's request.
     ///
-    /// A broker with stalled storage requests this test before it requests to be fenced. The test shows that the
-    /// controller's disks are not stalled too. A stalled controller could fence the broker only after the stall had
-    /// ended, and such late fencing would prolong the outage.
+    /// A broker with stalled storage waits for this proof before it requests to be fenced. If the controller's disks
+    /// were stalled too, the fencing would take effect only after the stall, and would prolong the outage.
     ///
     /// - Returns: True if the caller must now check again whether the broker's storage is stalled.
     mutating func commitConfirmed() -> Bool {

@@ -92,11 +92,12 @@ final class TransactionMarkerSender {
         for leader in leaders.sorted() { flush(leader) }
     }
 
-    /// Reports a transaction's commit to the controller if `marker` is a COMMIT marker for a deleted topic. The report
-    /// allows the marker to be written later if the topic is undeleted (docs/design/replication.md).
+    /// Handles a COMMIT marker that cannot be written because its topic was deleted. The method requests that the
+    /// controller store the commit in the cluster metadata. If an operator undeletes the topic later, the marker can
+    /// then still be written (docs/design/replication.md).
     ///
-    /// - Returns: False if the cluster metadata does not contain the reported commit yet. The caller must then keep the
-    ///   marker and retry.
+    /// - Returns: False if the commit still has to appear in the cluster metadata. The caller must then keep the marker
+    ///   and retry.
     private func recordCommitInDeletedTopic(_ marker: Marker) -> Bool {
         let order = marker.transaction.order
         guard order.isCommit, marker.attempts < Self.unrecordedCommitAttemptsMax,
@@ -220,8 +221,8 @@ final class TransactionMarkerSender {
                     "id": first.transaction.order.id, "partition": first.partition,
                     "markers": markers.count, "cause": cause.name,
                 ])
-            // Record the failure for the health checks. No client receives an error, although `read_committed`
-            // consumers and the producer are blocked.
+            // Record the failure, so that the health checks report it. The missing markers block the producer and
+            // `read_committed` consumers, but these clients receive no error that would reveal the problem.
             let (text, now) = (
                 "writing transaction markers fails with \(cause.name)", context.loop.now
             )

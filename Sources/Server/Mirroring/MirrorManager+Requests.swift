@@ -157,8 +157,8 @@ extension MirrorManager {
         guard partition.isMirrored, let mirror = partition.mirror else { return report }
         let topic = mirror.topic
         if query.includesTransactions, topic.phase != .stopping {
-            // Report nothing if the log's producer state is not available, because the report could then omit
-            // transactions that the log has.
+            // The list of transactions comes from the log's producer state. If that state is unavailable, return no
+            // report instead of a report with an incomplete list.
             guard !log.lacksProducerState else { return nil }
             report.producers = partition.transactionalProducers
             report.maxProducerID = partition.highestAssignedProducerID.rawValue

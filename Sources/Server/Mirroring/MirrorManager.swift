@@ -16,13 +16,14 @@ package protocol ClusterMirrorService: AnyObject {
     /// Executes a cluster mirror command that has already been authorized. `completion` runs on the shard's event loop.
     func execute(
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void)
-    /// Adds two things to the shard's `report`: the progress of the partitions that this shard copies from the source
-    /// cluster, and the problems that the mirror's coordinator has found.
+    /// Adds the following information to `report`:
+    ///
+    /// - The mirroring progress of the partitions on this event loop.
+    /// - The problems that the mirror's coordinator (`MirrorCoordinator`) has found.
     func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery)
     /// Returns the progress of a mirror, or nil if this shard does not coordinate the mirror.
     func progress(ofMirror name: Identifier) -> MirrorHealthData.Progress?
-    /// Returns true if the settings of a mirror select a group, so that the mirror copies the group's committed
-    /// offsets.
+    /// Returns true if the mirror `name` is configured to copy the committed offsets of `group`.
     func copiesOffsets(of group: Identifier, inMirror name: Identifier) -> Bool
     func close()
 }
@@ -68,7 +69,7 @@ package final class MirrorManager {
         channels = BrokerChannels(context, for: "mirror")
     }
 
-    /// The topics that have not completed a failover, in a deterministic order.
+    /// The mirrored topics that have not yet completed a failover to this cluster, sorted by topic ID.
     package var activeTopics: [(id: TopicID, state: MirroredTopicState)] {
         replicaManager.mirroredTopics.filter { $0.value.phase != .stopped }
             .sorted { TopicID.isOrdered($0.key, before: $1.key) }.map { ($0.key, $0.value) }
@@ -85,9 +86,9 @@ package final class MirrorManager {
         }
     }
 
-    /// The topics that are read-only because a planned failover (`--switch`) to another cluster has begun and has not
-    /// completed. That other cluster mirrors these topics from this cluster. The list is empty on all shards but the
-    /// first shard.
+    /// The topics that are in the middle of a planned failover (`--switch`) from this cluster to a mirror cluster.
+    /// These topics are read-only in this cluster. Only the broker's first shard returns the topics. The other shards
+    /// return an empty list.
     package var fencedTopics: [Identifier] {
         guard context.index == 0, !context.isClosed else { return [] }
         let image = context.image
@@ -104,10 +105,11 @@ package final class MirrorManager {
         return (0..<count).compactMap { replicaManager.partitions[PartitionKey(id, $0)] }
     }
 
-    /// Passes the new mirroring state of each topic that a metadata update has changed to the topic's local replicas.
+    /// Handles a metadata update. If the update changes a topic's mirror state, this method passes the new state to the
+    /// topic's local replicas.
     ///
-    /// Call this method before applying the partition changes of the same update. The update may elect a local replica
-    /// as leader, and a new leader must already know whether its topic is being mirrored or is failing over.
+    /// Call this method before applying the partition changes of the same update. These changes may make a local
+    /// replica the leader, and a new leader needs the current mirror state.
     package func metadataChanged(_ delta: MetadataDelta, isReload: Bool) {
         var resources = delta.configs.elements.filter { $0.kind == .clusterMirror }
         if isReload {

@@ -8,15 +8,18 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// Commits mirrored consumer group offsets to the group coordinators of one shard. A shard is the part of a broker that
-/// runs on one event loop. When a mirror removes records, this writer also makes the shard's share coordinators discard
-/// the delivery state of these records.
+/// Commits the source cluster's consumer group offsets in the destination cluster of a mirror. Each instance writes to
+/// the group coordinators on one of the broker's event loops.
 ///
-/// Once a topic has failed over, the writer must commit no more mirrored offsets for that topic. To guarantee this, the
-/// writer runs on the coordinators' event loop and reads the offsets from the coordinators' metadata image. The writer
-/// thus sees the failover at the same moment as the coordinators.
+/// The writer must stop committing offsets for a topic as soon as that topic has failed over. The writer therefore uses
+/// the same event loop and the same metadata image as the group coordinators, so that both see the failover at the same
+/// moment.
+///
+/// The writer also updates share groups. When a mirror removes records from a log, the writer makes the share
+/// coordinators discard the delivery state of these records.
 final class MirroredOffsetWriter {
-    /// The state of one attempt to write all copied group offsets of one topic to this shard's coordinators.
+    /// The state of one attempt to commit a topic's mirrored consumer group offsets to the group coordinators on this
+    /// event loop.
     private final class Pass {
         var pendingCount = 1
         /// False if a write has failed or was postponed, so that the topic's offsets must be written again.
@@ -47,8 +50,8 @@ final class MirroredOffsetWriter {
         if replicaManager.mirroredTopics[id] == nil { groupsWithMembers[id] = nil }
     }
 
-    /// Returns the partitions of `internalTopic` whose coordinators run on this shard, once these coordinators have
-    /// stored the mirrored group offsets of all `topics`. Until then, returns an empty list.
+    /// Returns the partitions of `internalTopic` whose group or share coordinators run on this shard. Returns an empty
+    /// list if these coordinators have not yet stored the mirrored group offsets of all `topics`.
     ///
     /// - Parameter internalTopic: `__consumer_offsets` or `__share_group_state`.
     func finishedPartitions(of internalTopic: Identifier, for topics: [TopicID]) -> [Int32] {
@@ -112,9 +115,9 @@ final class MirroredOffsetWriter {
         let isFinal = state.phase == .stopping
         let hasMembers = coordinator.stateMachine.rejectsOffsetsOfNonMembers(id)
         if hasMembers { groupsWithMembers[topic.id, default: []].append(id) }
-        // If the consumer group has members in this cluster, do not overwrite its offsets with the source cluster's
-        // offsets, and try again once the group is empty. Ignore the members only while the topic is failing over to
-        // this cluster (`isFinal`).
+        // If the consumer group has members in this cluster, postpone writing the source cluster's offsets until the
+        // group is empty. The exception is a failover to this cluster (`isFinal`), which does not wait for the group to
+        // become empty.
         guard isFinal || !hasMembers else { return pass.isSuccessful = false }
         var request = OffsetCommit(id, MemberIdentity(""))
         for wanted in group.partitions where state.partitions.indices.contains(Int(wanted.index)) {
@@ -123,14 +126,16 @@ final class MirroredOffsetWriter {
             if let current {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
-                // Keep the group's current offset if the group has members and has made its own progress in this
-                // cluster. That is the case if the current offset meets all of these conditions:
+                // Do not overwrite the offset of a group that has members and has already consumed further in this
+                // cluster. Such a group's offset meets all of these conditions:
                 // - It is above the offset that was copied from the source cluster.
                 // - It is at or below the offset at which the failover truncates the log.
                 // - It is above `sharedEndOffset`, the offset at which the two clusters' logs diverged.
                 //
-                // The last condition excludes commits from before a failback. A failback removes the records that only
-                // this cluster had. With such a commit, the application could skip input whose output was removed.
+                // The last condition matters if the topic was mirrored back to this cluster after an earlier failover.
+                // The group may still have an old offset here, although the mirror has removed the output that the
+                // application wrote at that time. The old offset must be overwritten, so that the application processes
+                // its input again.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -140,23 +145,24 @@ final class MirroredOffsetWriter {
             (entry.offset, entry.metadata) = (Offset(wanted.offset), wanted.metadata)
             request.entries.append(entry)
         }
-        // Submit the request even if it is empty because the coordinator already has all the offsets. These offsets may
-        // not be replicated yet, and the mirror must wait until they are. The coordinator responds to an empty request
-        // only after the group's earlier writes are replicated.
+        // The request is empty if the coordinator already has all the offsets. Submit the request anyway, in order to
+        // wait until these offsets are replicated. The coordinator responds to an empty request only after the group's
+        // earlier writes are replicated.
         commit(request, with: coordinator, in: pass)
     }
 
-    /// Lowers each committed group offset that lies beyond the end of a truncated log to that log's new end offset.
-    /// After the mirror truncates a log, new records reuse the removed offsets. A consumer group that kept its higher
-    /// committed offset would skip these records.
+    /// Rewinds the consumer groups after the mirror has truncated the topic's logs. If a committed offset is above the
+    /// new log end offset, this method lowers it to the log end offset.
+    ///
+    /// New records will reuse the truncated offsets. Without the rewind, a group would skip these records.
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // Choose the commit time to store with the lowered offsets. Normally this is the current time (nil).
+        // Choose the commit timestamp for the lowered offsets. Normally `time` is nil, which selects the current time.
         //
-        // During a failback (when the topic is mirrored back to this cluster), use the failback's start time instead.
-        // `rewindDivergentOffsets` may have to lower the same offsets again later in the failback, and that method
-        // changes only offsets whose commit time is at or before the failback's start time.
+        // During a failback (mirroring the topic back to this cluster), use the failback's start time instead. A later
+        // step, `rewindDivergentOffsets`, may have to lower these offsets further. That step skips all offsets with a
+        // timestamp after the failback's start, so it would skip offsets stamped with the current time.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -165,8 +171,8 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Moves the share groups back to the offsets at which the mirror has truncated the logs. New records reuse the
-    /// truncated offsets, so the groups would otherwise not receive these records.
+    /// Rewinds the share groups after the mirror has truncated the topic's logs. New records will reuse the removed
+    /// offsets. A share group that stayed beyond the new log end offset would skip these records.
     private func truncateShareState(of id: TopicID, _ state: MirroredTopicState, in pass: Pass) {
         pass.pendingCount += 1
         let ends = state.partitions.map { Offset($0.endOffset) }
@@ -176,12 +182,15 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// After a failback, rewinds the consumer groups that began to consume a partition between the failover and the
-    /// failback. The failback has removed the output that their applications wrote in that period. These groups must
-    /// process their input again, so they restart at the log start offset.
+    /// Rewinds the consumer groups that have consumed a partition only in this cluster, as part of a failback. A
+    /// failback mirrors a topic back to this cluster after the topic has failed over to the other cluster.
     ///
-    /// This method recognizes such a group by two conditions: the group's offset in this cluster was committed before
-    /// the failback, and the source cluster has no offset for the same group and partition.
+    /// An application may have started to consume here after the failover. The failback removes the records that this
+    /// application has produced here. The application must therefore process all of its input again.
+    ///
+    /// This method resets a group's offset to the log start offset if both conditions hold:
+    /// - The group committed the offset in this cluster before the failback.
+    /// - The other cluster has no offset for the same group and partition.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

@@ -12,17 +12,14 @@ internal import ServerCore
 /// The transaction markers that a leader appends during the failover of a cluster mirror, after the failover has
 /// truncated the log.
 extension Partition {
-    /// The next transaction marker that the failover must append, or nil if the log needs no more markers. The failover
-    /// appends these markers, in this order:
+    /// The next transaction marker that a mirror's failover must append, or nil if the log needs no more markers.
     ///
-    /// - One commit or abort marker for each open transaction.
-    /// - A special marker that clears the log's producer state. It is needed only if a mirrored record and a producer
-    ///   of this cluster could have the same producer ID. Without the marker, the local producer could be fenced, or
-    ///   its batches could be mistaken for duplicates.
+    /// The failover first appends a commit or abort marker for each open transaction. If mirrored producer IDs could
+    /// collide with this cluster's producer IDs, it then appends a special marker that clears the log's producer state.
+    /// Without that marker, a local producer could be fenced, or its batches could be mistaken for duplicates.
     ///
-    /// The value is also nil if the mirror was started to copy the topic back to this cluster (a failback), but has not
-    /// changed the log yet. The log's open transactions then belong to this cluster's own producers, so this cluster's
-    /// transaction coordinators will end them.
+    /// No markers are needed if the topic was originally written in this cluster, and the mirror has not changed the
+    /// log yet. This cluster's own transaction coordinators will then end the open transactions.
     var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
         guard let mirror, !mirror.cut.keepsOwnRecords, let producers = log.producers else {
             return nil

@@ -36,14 +36,14 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// How long a newly elected leader of a tiered topic can take to compare its log with the remote segments. The
-    /// replica does not serve as the leader until this comparison is done. If the comparison takes longer, the metrics
-    /// and the health checks report the log as unusable.
+    /// How long a new leader of a tiered partition may take to compare its log with the remote segments. The unit is
+    /// the interval between two updates of the gauges.
     ///
-    /// The time is counted in periodic updates of the gauges.
+    /// The leader cannot serve the partition until the comparison has finished. If the comparison takes longer than
+    /// this limit, the metrics and the health checks report the log as unusable.
     private static let remoteCheckRoundsMax = 30
-    /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
-    /// which that log has been unusable.
+    /// How long each partition's log has been unusable, as a number of consecutive gauge refreshes. A partition with a
+    /// usable log has no entry.
     private var unusableRounds: [PartitionKey: Int] = [:]
 
     package init(registry: Metrics) {

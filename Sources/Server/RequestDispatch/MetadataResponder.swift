@@ -7,13 +7,15 @@ internal import RequestPipeline
 internal import ServerCore
 package import WireMessages
 
-/// Sends one shard's Metadata responses, and keeps these responses from directing clients to failed leaders.
+/// Sends one shard's Metadata responses. This class avoids directing clients to failed leaders in two ways
+/// (docs/design/replication.md):
 ///
-/// - A response is delayed if it would list a leader that has closed its replication connection
-///   (`DisconnectedLeaders`), until the controller has replaced that leader. A client that is directed to a failed
-///   leader would retry only after its own timer has expired (docs/design/replication.md).
-/// - A broker that is isolated from the cluster closes a connection that requests metadata repeatedly. Clients keep
-///   using a broker for as long as it responds, but the isolated broker cannot return the new leader.
+/// - If a leader has closed its replication connection (`DisconnectedLeaders`), it has probably failed. A response that
+///   lists this leader is delayed until the controller has elected a new leader. Otherwise the client would try the
+///   failed leader, and then wait before it retries.
+/// - If this broker is isolated from the cluster, its metadata may list outdated leaders. Clients keep using a broker
+///   for as long as it responds. This broker therefore closes the connection of a client that requests metadata
+///   repeatedly, so that the client tries another broker.
 package final class MetadataResponder {
     /// The maximum number of Metadata responses that one shard delays for a leader election. Further requests get their
     /// response immediately.

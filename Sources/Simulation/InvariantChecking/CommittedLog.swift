@@ -78,13 +78,15 @@ struct CommittedLog {
     func sharedEnd(with log: OnDiskLogView) -> Offset {
         let found = log.fingerprints(in: .zero..<end)
         if isCompacted {
-            // Compare leader epochs instead of batches, because compaction changes batches. Two logs with the same
-            // leader epoch at an offset agree at all earlier offsets.
+            // Compaction changes the contents of batches, so compare only their leader epochs. This is sufficient: if
+            // two logs have the same leader epoch at an offset, the logs have not diverged before that offset.
             let last = found.last { batch in
                 fingerprints[fingerprints.firstIndex(endingAfter: batch.baseOffset)...].first?
                     .leaderEpoch == batch.leaderEpoch
             }
-            // The committed part of a mirrored log can end with an offset gap, which has no batch to compare.
+            // The committed part of a mirrored log can end with an offset gap, because the source cluster has compacted
+            // these offsets. The gap has no batches to compare. So if `log` has the last batch before the gap, count
+            // the gap as present too, up to `log.compactedEnd`.
             if sourceRecords() != nil, let last, last.nextOffset == fingerprints.last?.nextOffset {
                 return min(log.compactedEnd, end)
             }

@@ -22,21 +22,21 @@ struct CommittedRecords {
         for record in more { if let key = record.key { newest[key] = record.offset } }
     }
 
-    /// Discards the records from `offset` on.
+    /// Discards the records from `offset` on, but deliberately keeps their entries in `newest` (the latest offset of
+    /// each key).
     ///
-    /// This method deliberately does not update `newest`, which stores the latest offset of each key. Suppose that a
-    /// key has two records, and this method discards the newer record. A replica may already have removed the older
-    /// record by compaction. The unchanged entry in `newest` keeps the checker from reporting the older record as lost.
+    /// For example, a key has records at offsets 3 and 7, and this method discards offset 7. A replica may already have
+    /// removed offset 3 by compaction. `newest` still shows that offset 3 was superseded, so the checker does not
+    /// report offset 3 as lost.
     mutating func forget(from offset: Offset) {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// A copy of these committed records in which the latest offset of each key is computed again from the remaining
-    /// records.
+    /// A copy of `self` that has no trace of the records that `forget(from:)` has discarded.
     ///
-    /// For example, a key has records at offsets 3 and 7, and `forget(from:)` discards offset 7. The original still
-    /// treats 7 as the key's latest offset, so it accepts a log in which compaction has removed offset 3. The copy
-    /// treats 3 as the latest offset, so it requires the log to contain that record.
+    /// For example, a key has records at offsets 3 and 7, and `forget(from:)` discards offset 7. `self` still stores 7
+    /// as the key's latest offset, so its checks allow compaction to remove offset 3. The copy stores 3 as the latest
+    /// offset, so its checks require the log to contain offset 3.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

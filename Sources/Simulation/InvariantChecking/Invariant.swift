@@ -55,12 +55,11 @@ public enum Invariant: String, CaseIterable, Sendable {
     case isrIsAsCommitted
     /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
-    /// No acknowledged batch exists only in memory, so every acknowledged record survives `kill -9`. If a replica still
-    /// buffers an acknowledged batch in memory, the batch must also be in a synced segment file or in the write-ahead
-    /// journal.
+    /// If a replica still buffers an acknowledged batch in memory, that batch is also in a synced segment file or in
+    /// the write-ahead journal. Every acknowledged record therefore survives `kill -9`.
     case acknowledgedIsInAFile
-    /// Every batch that a replica counts as durable is in a synced segment, or in a journal entry that the journal
-    /// still retains.
+    /// If a replica counts a batch as durable, that batch is in a synced segment file or is still in the write-ahead
+    /// journal.
     case durableIsSynced
     /// The batches that are only in memory, and not yet in a segment file, never exceed the size limit of their log
     /// directory (`TailBudget`).
@@ -87,8 +86,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case intactLogsAreWhole
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
-    /// An unclean election never loses a record that the elected replica once had below the high watermark. For clean
-    /// elections, the invariant `leaderIsComplete` already implies this rule.
+    /// The winner of an unclean election still has every committed record that it had replicated earlier. Clean
+    /// elections are covered by the stronger invariant `leaderIsComplete`.
     case electionsKeepReplicatedRecords
     /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).
     case epochsAreOfTheLog
@@ -101,12 +100,14 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// compaction or a user asked for that. This rule covers truncation, and `logStartRespectsRetention` covers the
     /// deletion of segments.
     case intactCopiesSurvive
-    /// Whenever a replica removes or rewrites records, the reason that it gives agrees with the committed metadata and
-    /// the committed records (decision 0507).
+    /// A replica removes or rewrites records only for a valid reason (decision 0507). The replica reports a reason for
+    /// each removal, and the checker verifies that reason against the committed metadata and the committed records.
     case removalsHaveEvidence
-    /// A cluster mirror never fails as long as the source cluster removes no record that the mirror still has to copy.
-    /// If the mirror has copied all records before a failover, a `read_committed` consumer then receives the same
-    /// records from both clusters.
+    /// Mirroring from a source cluster to a destination cluster meets two conditions:
+    ///
+    /// - The mirror may fail only if the source cluster removes a record before the mirror has copied it.
+    /// - If the mirror has copied all records before a failover, a `read_committed` consumer receives the same records
+    ///   from both clusters.
     case mirrorsMatchTheirSources
 
     /// A corrupt batch is repaired from other replicas within a bounded time.
@@ -173,7 +174,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case offsetsRise
     /// A record that was read at an offset never changes or disappears.
     case readsAreConsistent
-    /// A `read_committed` consumer reaches the end of the log and builds the same state, whichever replica leads.
+    /// A `read_committed` consumer can read to the end of the log, and builds the same state regardless of which
+    /// replica is the leader.
     case viewsDoNotDependOnTheLeader
     /// After DeleteRecords has succeeded, no leader and no replica in the ISR or the ELR has the deleted records.
     case deletedRecordsStayDeleted
@@ -181,7 +183,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// records on disk until an operator confirms the recovery. If a broker must remove records from a log during this
     /// time, it saves them in other files (docs/design/quorum.md).
     case deletionsWaitForConfirmation
-    /// Every restore point of a backup can be restored, and passes the checks of `RestoreChecker`.
+    /// A backup can be restored to each of its restore points, and the restored data passes the checks of
+    /// `RestoreChecker`.
     case backupsAreRestorable
 
     // Consumer group invariants, checked from the members' view.

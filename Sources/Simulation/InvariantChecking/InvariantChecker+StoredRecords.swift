@@ -25,10 +25,11 @@ extension InvariantChecker {
         return log.end
     }
 
-    /// Returns the newest committed record of each key that any of `nodes` has, in the order of the offsets.
+    /// Reads the committed records that are stored on `nodes`, and returns the newest record of each key, sorted by
+    /// offset.
     ///
-    /// - Parameter losingPower: The node that is about to lose power, if any. The result omits a record whose only copy
-    ///   is on that node and is not synced yet, because the power loss may remove that copy.
+    /// - Parameter losingPower: The node that is about to lose power, if any. If the only copy of a record is unsynced
+    ///   and on that node, the result omits the record, because the power loss may destroy it.
     package func newestStoredRecords(
         of topicPartition: TopicPartition, on nodes: [BrokerID], losingPower: BrokerID?
     ) -> [StoredRecord] {
@@ -46,8 +47,7 @@ extension InvariantChecker {
     }
 
     /// Checks that each of `records` is still stored on at least one of `nodes`, unless retention has removed the
-    /// record. The caller must pass only records whose keys no client has overwritten, because compaction may remove an
-    /// overwritten record.
+    /// record. Each record must be the latest record of its key, because compaction is allowed to remove older records.
     package func checkStillStored(
         _ records: [StoredRecord], of topicPartition: TopicPartition, on nodes: [BrokerID]
     ) {

@@ -103,7 +103,8 @@ public final class InvariantChecker {
     /// a fault that loses committed data, which would violate the other invariants.
     package func checkOnly(_ rules: Set<Invariant>) { violationLog.checkedRules = rules }
 
-    /// Ends the replication checks of a mirrored topic, because a failover or a failback removes committed records.
+    /// Stops checking the replication invariants for a topic that is mirrored between two clusters. A failover or a
+    /// failback between the clusters can remove committed records, which the checks would report as a violation.
     package func stopChecking(topic: Identifier) {
         uncheckedTopics.insert(topic)
         for track in partitions.partitionStates.values where track.name.topic == topic {
@@ -114,8 +115,10 @@ public final class InvariantChecker {
     /// The metadata that results from all committed records.
     package var committedMetadata: MetadataImage { metadata.referenceImage }
 
-    /// Records a quorum recovery. The metadata log continues at `offset`, after a snapshot that contains `records`, and
-    /// the quorum has a single voter.
+    /// Records a disaster recovery of the controller quorum. The recovered quorum has a single voter.
+    ///
+    /// - Parameter offset: The offset at which the metadata log continues.
+    /// - Parameter records: The contents of the metadata snapshot from which the recovered quorum starts.
     package func quorumRecovered(at offset: Offset, with records: [MetadataRecord]) {
         votes.voterCount = 1
         quorum.restart(at: offset)

@@ -37,8 +37,10 @@ final class LeaseInvariants {
     /// - Parameter status: The state of a replica on a loop for which `observe` returned true.
     func check(_ status: LocalReplicaStatus, of node: BrokerID) {
         guard status.isLeader, let state = newest.partition(status.key) else { return }
-        // Exempt a broker in controlled shutdown. It has requested its own fencing, so the controller does not wait for
-        // its lease to expire.
+        // Exempt a broker in controlled shutdown from this check. The controller normally waits for a broker's
+        // leadership lease to expire before it fences the broker. In a controlled shutdown, the broker requests the
+        // fencing itself, and the controller does not wait. Such a broker can therefore still hold its lease after a
+        // new leader has been elected.
         guard state.leaderEpoch > status.leaderEpoch,
             newest.broker(node)?.isInControlledShutdown != true
         else { return }

@@ -26,9 +26,9 @@ final class NodeDiskRegistry {
     func markFsyncIgnored(_ node: BrokerID) {
         nodesIgnoringFsync.insert(node)
         guard let disk = disks[node] else { return }
-        // The cached objects in `logs` read the node's logs from the simulated disk. They still ignore unsynced journal
-        // entries, which count as durable from now on. So replace the journal view of each object. Keep the objects
-        // themselves, because they also hold the batches that the node has only in memory.
+        // Update the checker's cached views of this node's logs, so that they treat unsynced entries of the write-ahead
+        // journal as durable. Do not discard the views instead, because they also track the batches that the node has
+        // only in memory.
         for (key, log) in logs where key.node == node && key.directoryID == nil && !key.isDurable {
             log.journal = journal(on: disk, for: key)
         }
@@ -198,7 +198,7 @@ final class NodeDiskRegistry {
         return log(on: disk, of: node, id, in: path, .durable)
     }
 
-    /// Returns the view of the journal of the log directory in which `log` is stored.
+    /// Returns an object for reading the write-ahead journal that covers `log`. Each log directory has one journal.
     private func journal(on disk: SimulatedDisk, for log: LogKey) -> OnDiskJournalView {
         let directory = PathName.parent(of: log.path)
         let ignoresSyncs = nodesIgnoringFsync.contains(log.node)

@@ -4,8 +4,8 @@ internal import Model
 internal import Records
 internal import SimulatedIO
 
-/// The checker's view of the journal entries of one log directory that would survive a power loss. It is updated
-/// incrementally.
+/// Reads the write-ahead journal of one log directory for the invariant checker. This class returns only the entries
+/// that would survive a power loss. It parses the journal incrementally.
 final class OnDiskJournalView {
     /// A record batch that is still in the journal. One write to the journal can contain several batches.
     /// `groupPosition` is the position in the journal of the write that contained this batch.
@@ -28,7 +28,8 @@ final class OnDiskJournalView {
     /// The batches of each log, in ascending order.
     private var batches: [LogKey: [Batch]] = [:]
 
-    /// True if the disk ignores fsync, so that all written data counts as durable.
+    /// True if the simulated disk ignores fsync. The invariant checker then treats all written data as if it had been
+    /// synced.
     let ignoresSyncs: Bool
 
     init(_ disk: SimulatedDisk, _ directory: String, ignoresSyncs: Bool) {

@@ -8,9 +8,9 @@ internal import SimulatedIO
 /// cost of a check is proportional to what changed.
 final class OnDiskLogView {
     enum ContentView {
-        /// The content that the node's process would read: the batches in the files, and the batches that the process
-        /// buffers in memory. After the process has ended, the view reads the buffered batches from the log directory's
-        /// write-ahead journal.
+        /// All batches that the node can read, whether or not they are synced. This includes the newest batches, which
+        /// may not be in the segment files yet. The view takes these batches from the node's memory, or from the
+        /// write-ahead journal if the node has stopped.
         case visible
         /// The content that is guaranteed to survive a power loss.
         case durable
@@ -36,7 +36,10 @@ final class OnDiskLogView {
     private let disk: SimulatedDisk
     private let path: String
     private let depth: ContentView
-    /// The view of the log directory's journal. The registry replaces this view when the disk starts to ignore fsync.
+    /// The reader of the log directory's write-ahead journal.
+    ///
+    /// The simulation can inject a fault that makes the disk ignore fsync. `NodeDiskRegistry` then replaces this reader
+    /// with a reader that also returns unsynced journal entries.
     var journal: OnDiskJournalView?
     /// A cache of the decoded header of the log's manifest file. `file` and `version` identify the file contents that
     /// were decoded.
@@ -83,8 +86,8 @@ final class OnDiskLogView {
         segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero
     }
 
-    /// The batches that the node's process can read, but that are not in the segment files yet. Empty if this view
-    /// shows only the durable content.
+    /// The batches that the node has appended to the log, but has not written to the segment files yet. The list is
+    /// empty if this `OnDiskLogView` is restricted to durable data.
     private var unwrittenBatches: [OnDiskJournalView.Batch] {
         depth == .visible ? overlaid(in: .zero..<Offset(.max)) : []
     }
@@ -150,8 +153,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns the batches from memory or from the journal that overlap `range`. These batches are part of this view of
-    /// the log, although the segment files may lack them.
+    /// Returns the batches in `range` that the segment files may not contain yet. These batches come from the broker's
+    /// memory or from its write-ahead journal. A batch that is only partly in `range` is included.
     private func overlaid(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
         guard depth == .visible else { return replayed(in: range) }
         let start = max(range.lowerBound, segments.last?.end ?? .zero)
@@ -164,7 +167,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns the journal's batches that overlap `range` and that a replay of the journal would write to this log.
+    /// Returns the batches that crash recovery would copy from the write-ahead journal into this log. The result
+    /// contains only the batches that overlap `range`.
     private func replayed(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
         guard let journal, !range.isEmpty else { return [] }
         let ignoresSyncs = journal.ignoresSyncs

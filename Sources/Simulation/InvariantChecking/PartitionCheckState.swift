@@ -53,9 +53,8 @@ final class PartitionCheckState {
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// For each node, the end offset of the records that were committed while the node was in the ISR.
     var replicatedEnds: [BrokerID: Offset] = [:]
-    /// For each node, the offset below which the node has fetched and synced the committed records as a follower. The
-    /// checker takes this offset from the follower's high watermark. Unlike `replicatedEnds`, the offset also advances
-    /// while the node is outside the ISR.
+    /// For each node, the end offset of the committed records that the node has fetched and synced as a follower.
+    /// Unlike `replicatedEnds`, this offset also advances while the node is outside the ISR.
     var followedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]
@@ -63,8 +62,8 @@ final class PartitionCheckState {
     var removedReplicas: Set<BrokerID> = []
     /// Nodes whose replica was corrupted by a bit flip and is not yet repaired.
     var corruptReplicas: Set<BrokerID> = []
-    /// The offset below which the latest successful DeleteRecords request has deleted records, and the latest leader
-    /// epoch at that time.
+    /// The latest successful DeleteRecords request. The request deleted all records below the offset. The epoch is the
+    /// partition's leader epoch at the time of the deletion.
     var deletion: OffsetAndEpoch?
     /// True if the partition is allowed to lose committed records. For example, records are acknowledged without an
     /// fsync, or a fault has hit the only copy of a committed record.

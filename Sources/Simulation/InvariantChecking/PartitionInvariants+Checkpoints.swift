@@ -82,9 +82,11 @@ extension PartitionInvariants {
             "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
-    /// Records that DeleteRecords has succeeded for the records below `offset`. This method also checks immediately
-    /// that every replica in the ISR or the ELR has applied the deletion. Checking only the leaders would rarely find a
-    /// replica that has missed the deletion, because few runs later elect that replica.
+    /// Records that DeleteRecords has succeeded for the records below `offset`, and checks that every replica in the
+    /// ISR or the ELR has applied the deletion.
+    ///
+    /// The check includes the followers on purpose. Otherwise, a follower's missed deletion would be detected only if
+    /// that follower later became the leader, which happens in few simulation runs.
     func recordDeletion(_ key: PartitionKey, upTo offset: Offset) {
         guard let track = partitionStates[key], let epoch = latestTenure(of: key)?.epoch,
             offset > track.deletion?.offset ?? .zero
@@ -102,8 +104,8 @@ extension PartitionInvariants {
         }
     }
 
-    /// Checks that the records that DeleteRecords has removed do not reappear on a replica in the ISR or the ELR, for
-    /// example after a restart or after a move to another log directory.
+    /// Checks that a replica in the ISR or the ELR has not undone a DeleteRecords request. The deleted records must not
+    /// reappear, for example after a restart or after a move to another log directory.
     func checkDeletionIsKept(
         _ status: LocalReplicaStatus, on node: BrokerID, _ track: PartitionCheckState
     ) {

@@ -2,8 +2,12 @@ internal import Metadata
 internal import Model
 
 extension PartitionInvariants {
-    /// Returns true if `node` is the only replica in the ISR and ELR, and the disk of every other replica lacks a
-    /// committed record. A partition can reach this state with `min.insync.replicas=1` (docs/guarantees.md).
+    /// Returns true if `node` has the only complete copy of the partition. Two conditions must hold:
+    ///
+    /// - The ISR and the ELR contain no replica other than `node`.
+    /// - Every other replica is missing at least one committed record on its disk.
+    ///
+    /// A partition can reach this state with `min.insync.replicas=1` (docs/guarantees.md).
     func hasOnlyCompleteLog(_ node: BrokerID, _ track: PartitionCheckState) -> Bool {
         guard let newest = track.newest, track.candidates == [node], track.committed.end > .zero
         else { return false }

@@ -29,21 +29,23 @@ extension PartitionInvariants {
         checkDurableEnd(status, on: node, visible: visible, durable: durable)
     }
 
-    /// Checks that the journal still holds every batch that the replica counts as durable but has not synced in its
-    /// segment files.
+    /// Checks that the batches below the replica's `durableEnd` would really survive a power loss. If such a batch has
+    /// not been synced in a segment file yet, the batch must still be in the write-ahead journal.
     private func checkDurableEnd(
         _ status: LocalReplicaStatus, on node: BrokerID, visible: OnDiskLogView,
         durable: OnDiskLogView
     ) {
         durable.refresh()
         let start = max(durable.writtenEnd, status.logStartOffset)
-        // Skip a compacted log, because its `visible` and `durable` batches may legitimately differ. When compaction
-        // removes a batch, readers stop seeing the batch before the removal is durable.
+        // The check below compares the batches that readers see (`visible`) with the batches that would survive a power
+        // loss (`durable`). Skip a compacted log, where the two can legitimately differ: readers see the result of a
+        // compaction before that result is durable.
         guard start < status.durableEnd, !status.isCompacted else { return }
         let range = start..<status.durableEnd
         let (synced, readable) = (durable.fingerprints(in: range), visible.fingerprints(in: range))
-        // `durable` may have more batches than `visible`. If the power failed in this event loop iteration, the segment
-        // files have already lost their unsynced batches, but the journal still holds these batches.
+        // Check that every readable batch in the range is durable. The reverse is not required. Directly after a
+        // simulated power loss, a batch may exist only in the write-ahead journal, where it is durable but not
+        // readable.
         guard synced != readable, !readable.allSatisfy(synced.contains) else { return }
         violations.report(
             .durableIsSynced,
@@ -54,16 +56,18 @@ extension PartitionInvariants {
 }
 
 extension InvariantChecker {
-    /// The limits for the batches that logs keep in memory (their tails). All tails of a node may use at most
-    /// `bytesMax` bytes. The tails of one log directory may use at most the disk size divided by `diskDivisor`.
+    /// The memory limits for record batches that have not been written to segment files yet. `bytesMax` is the limit
+    /// for a whole node. The limit for one log directory is at most the disk size divided by `diskDivisor`.
     private static let tailBudget = (bytesMax: 64 << 20, diskDivisor: 64)
     /// The fixed overhead in bytes for each log that keeps batches in memory. Both this overhead and the size of the
     /// batches count toward the memory limit `tailBudget`.
     private static let tailBlockSize = 4_096
 
-    /// Checks the memory budget of one log directory. The batches that the directory's logs keep in memory (their
-    /// tails) must together fit into that budget. Before this call, the checker must have observed all replicas that
-    /// have changed.
+    /// Checks that the batches that are buffered in memory for one log directory fit into that directory's memory
+    /// budget.
+    ///
+    /// The check uses the last observed state of each replica. The caller must therefore pass all changed replicas to
+    /// the checker first.
     package func checkTailBudget(of directory: String, on node: BrokerID) {
         let disks = partitions.disks
         let budget = min(
@@ -73,8 +77,9 @@ extension InvariantChecker {
             sizes.reduce(0) { $1 > 0 ? $0 + $1 + Self.tailBlockSize : $0 }
         }
         let logs = disks.logsWithTails(of: node, in: directory)
-        // A flush may have written and freed some in-memory batches since the checker observed them. Report a violation
-        // only if the batches that are still unwritten also exceed the budget.
+        // Check that the batches that are buffered in memory fit into the memory budget. `tailBytes` is their size when
+        // the checker last observed them, but a flush may have freed some batches since then. So before reporting a
+        // violation, count again, and include only the batches that are not yet written to disk.
         guard cost(logs.map(\.tailBytes)) > budget,
             case let used = cost(logs.map { $0.unwrittenTailBytes() }), used > budget
         else { return }

@@ -34,12 +34,11 @@ extension PartitionInvariants {
                 epochStart: status.newestEpochStart ?? status.logEndOffset, keptEnd: keptEnd))
     }
 
-    /// Updates `followedEnds`, which stores for each follower the offset below which its records are known to be on
-    /// disk.
+    /// Records the offset up to which a follower is known to have committed records on disk (`followedEnds`).
     ///
-    /// `before` and `after` are two observations of the same follower. If its log has grown between them, the follower
-    /// has sent a fetch. A follower syncs its log before each fetch, so the records that it had in `before` are now on
-    /// disk. This method counts only the committed records, which end at the high watermark in `before`.
+    /// `before` and `after` are two observations of the follower. If its log has grown between them, the follower has
+    /// sent a fetch. A follower syncs its log before each fetch, so all records below `before.highWatermark` are now on
+    /// disk.
     func recordFollowedEnd(
         from before: PartitionCheckState.ReplicaObservation,
         to after: PartitionCheckState.ReplicaObservation, on node: BrokerID,
@@ -57,9 +56,11 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // The new leader must still have all records that it has replicated as a follower. `followedEnds` also covers
-        // the records that it replicated while it was outside the ISR. Ignore `followedEnds` if a reassignment or a
-        // topic deletion may have removed the broker's log.
+        // Compute the minimum end offset of the new leader's log. The new leader must still have all committed records
+        // that it fetched as a follower. `followedEnds` gives the end of these records, including records that the
+        // broker fetched while it was outside the ISR.
+        //
+        // `followedEnds` does not apply if a reassignment or a topic deletion may have removed the broker's log.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
         // Compare the records' contents only below `inSyncEnd`. These records were committed while the new leader was

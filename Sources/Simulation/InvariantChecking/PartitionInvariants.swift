@@ -184,10 +184,12 @@ final class PartitionInvariants {
 
     private func checkLossIsExplained(on node: BrokerID, _ track: PartitionCheckState) {
         guard !track.isVolatile, !exempted.contains(node), !disks.wasCorrupted(node) else { return }
-        // After an unclean election, a follower of a mirrored partition can report lost records although its disk is
-        // intact. The election can make the follower truncate a key's newest record after compaction has removed the
-        // key's older records. The follower then rebuilds its log to get the key back, and reports a loss until it has
-        // caught up.
+        // A replica with an intact disk must normally not report a data loss. The exception is a mirrored, compacted
+        // partition after an unclean election:
+        //
+        // 1. Compaction removes a key's older records.
+        // 2. The unclean election makes a follower truncate the key's newest record, so the follower has lost the key.
+        // 3. The follower copies the leader's log again, and reports a data loss until it has caught up.
         if track.hadUncleanElection, track.committed.sourceRecords() != nil { return }
         violations.report(
             .intactLogsAreWhole,

@@ -1,8 +1,8 @@
 package import Model
 package import Replication
 
-/// A decision of a replica's `RemovalPolicy` on whether the replica may remove a range of records from its log,
-/// together with the reason for the removal.
+/// A replica's attempt to remove a range of records from its log, as observed by the invariant checker. The value
+/// includes the reason for the removal, and whether the replica's `RemovalPolicy` has allowed the removal.
 package struct ObservedRemoval {
     let key: PartitionKey
     let offsets: Range<Offset>
@@ -19,9 +19,10 @@ package struct ObservedRemoval {
         self.decision = decision
     }
 
-    /// Checks that a replica was justified in removing these records. This method compares the replica's stated reason
-    /// with the cluster's committed metadata and committed records, which only the simulation's invariant checker knows
-    /// completely. Returns a description of the contradiction, or nil if the removal is justified.
+    /// Checks that a replica had a valid reason to remove these records. This method compares `reason` with the
+    /// invariant checker's history of the committed metadata and records.
+    ///
+    /// - Returns: A description of why the reason is invalid, or nil if the reason is valid.
     fileprivate func problem(on node: BrokerID, _ track: PartitionCheckState) -> String? {
         guard decision != .refuse else { return "the evidence does not cover these offsets" }
         if let leadership = reason.leadership, !track.leaderships.contains(leadership) {

@@ -37,9 +37,12 @@ public final class TransactionHistory {
         unfinished[transactionalID, default: []].append(name)
     }
 
-    /// Records that a broker with `flush.before.ack=false` has lost power. As in Kafka, a transaction whose markers
-    /// were not written yet can then commit without some of its records. A transaction whose markers were written is
-    /// durable, because a broker syncs the log when it writes a marker (docs/design/coordinators.md).
+    /// Marks all unfinished transactions as possibly incomplete. Call this method when a broker with
+    /// `flush.before.ack=false` has lost power.
+    ///
+    /// The broker may have lost unsynced records. As in Kafka, an unfinished transaction can then commit without those
+    /// records. Finished transactions are not affected, because a broker syncs the log when it writes a transaction
+    /// marker (docs/design/coordinators.md).
     public func unsyncedRecordsMayBeLost() {
         for name in unfinished.values.joined() {
             entries[name]?.mayBeIncomplete = true

@@ -15,12 +15,13 @@ extension Controller {
     /// mirrored logs. The source cluster may have assigned higher IDs to producers whose records were never mirrored.
     /// The margin avoids reusing these IDs.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The range of producer IDs that the controller can skip after a failover. If the highest producer ID in the
-    /// mirrored logs is in this range, the controller allocates only higher IDs from then on, so that no ID is reused.
+    /// The range of mirrored producer IDs that may advance the controller's producer ID counter.
     ///
-    /// The range has an upper limit because a client of the source cluster can choose a very high producer ID for
-    /// itself. If the controller continued above that ID, it could reach the reserved IDs that start at
-    /// `ProducerID.firstSelfAssigned`.
+    /// After a failover, the controller advances its counter past the highest producer ID in the mirrored logs, so that
+    /// no ID is reused. If that highest ID is outside this range, the controller ignores it.
+    ///
+    /// The limit is needed because a client of the source cluster can choose an arbitrarily high ID. Counting up from
+    /// that ID could reach the reserved IDs that start at `ProducerID.firstSelfAssigned`.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
     /// The highest leader epoch that a cluster mirror may request for a partition. The limit leaves enough epochs for
     /// later elections, so that the epoch cannot overflow.
@@ -126,12 +127,12 @@ extension Controller {
                 if Self.skippedProducerIDs.contains(state.maxProducerID) {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
-                    // The mirrored logs contain a producer ID that is too high for the controller to continue above it.
-                    // A new producer could therefore get the same ID as a mirrored producer, so the partition leaders
-                    // must forget the mirrored producers.
+                    // After a failover, the controller normally assigns new producer IDs above the highest ID in the
+                    // mirrored logs. Here, that ID is too large to count up from. A new producer could therefore get
+                    // the ID of a mirrored producer, so the partition leaders must discard their producer state.
                     //
-                    // A leader forgets its producers if any of their IDs is below `firstUnassignedProducerID`. Set that
-                    // field above every ID that the controller can assign.
+                    // A leader discards its producer state if the state has an ID below `firstUnassignedProducerID`. To
+                    // cover every possible collision, set that field above all IDs that the controller can assign.
                     state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }
@@ -198,8 +199,8 @@ extension Controller {
                 return false
             }
         }
-        // If the configs are rejected together, apply them one by one. The mirror's coordinator reports the configs
-        // that remain unapplied.
+        // First try to apply all configs at once. If that fails, apply each config separately, and skip the rejected
+        // configs. The broker that coordinates the mirror reports the skipped configs.
         guard !entries.isEmpty, !attempt(entries) else { return }
         for entry in entries { _ = attempt([entry]) }
     }
@@ -275,9 +276,10 @@ extension MetadataDraft {
         return highest
     }
 
-    /// Raises the leader epoch of each partition of a topic to at least `epoch`. This method writes a
-    /// `PartitionRecord`, which replaces the whole partition, because a `PartitionChangeRecord` can only increment the
-    /// epoch.
+    /// Raises the leader epoch of each partition of a topic to at least `epoch`.
+    ///
+    /// A `PartitionChangeRecord` can raise the epoch only by 1. This method therefore writes a `PartitionRecord`, which
+    /// replaces all metadata of the partition.
     fileprivate mutating func raiseLeaderEpochs(of id: TopicID, to epoch: LeaderEpoch) {
         guard let topic = image.topic(id) else { return }
         topic.forEachPartition { number, partition in

@@ -10,8 +10,8 @@ extension Controller {
         case nothing
         /// A broker was fenced because its heartbeat deadline expired.
         case fenced(BrokerID)
-        /// The controller has fenced these brokers together in one metadata change. All their sessions had expired, and
-        /// they shared ISRs in which every member had missed its heartbeats.
+        /// These brokers were fenced in a single metadata change, because they share ISRs and seem to have failed at
+        /// the same time. The sessions of all these brokers had expired.
         case fencedTogether([BrokerID])
         /// Leadership was moved back to preferred replicas.
         case balanced(elections: Int)

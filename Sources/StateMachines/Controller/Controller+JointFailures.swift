@@ -17,8 +17,10 @@ extension Controller {
     /// While the controller delays the fencing of a broker, it checks at this interval whether the delay can end.
     static let jointFailureCheckInterval = Duration.milliseconds(20)
 
-    /// Returns the brokers that may have failed at the same time as `broker`. The method looks for ISRs that contain
-    /// `broker` and in which every other member has missed its heartbeats. It returns the other members of these ISRs.
+    /// Returns the brokers that may have failed at the same time as `broker`.
+    ///
+    /// The method examines each ISR that contains `broker`. If all the other members of that ISR have missed their
+    /// heartbeats, the method adds these members to the result.
     func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
         guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
         // Consider only Martlet brokers. An Apache Kafka broker sends heartbeats less often, so a missing heartbeat
@@ -65,15 +67,16 @@ extension Controller {
             draft.records, expired.isEmpty ? .fenced(broker) : .fencedTogether(failed))
     }
 
-    /// Rejects the registration of a restarted broker if all other members of one of its ISRs have missed their
-    /// heartbeats. The check applies only if eligible leader replicas are enabled, the restarted broker is not fenced
-    /// yet, and the other members are Martlet brokers.
+    /// Temporarily rejects the registration of a restarted broker if a whole ISR may have failed together with that
+    /// broker, as in a power loss. The sign of such a failure is that all other ISR members have missed their
+    /// heartbeats.
     ///
-    /// These members may have failed together with the broker, for example in a power loss. In that case, the
-    /// controller must remove them from the ISR together, so that every member becomes an eligible leader replica.
+    /// The rejection gives the controller time to remove all members from the ISR in one change, so that every member
+    /// becomes an eligible leader replica (ELR). The broker retries until another member has sent a heartbeat, or until
+    /// the controller has fenced all members.
     ///
-    /// The broker keeps retrying. Its registration succeeds once one of these members has sent a heartbeat, or once the
-    /// controller has fenced all members of the ISR.
+    /// The check applies only if ELR is enabled, the restarted broker is still unfenced, and the other members are
+    /// Martlet brokers.
     func checkNoJointFailure(with known: BrokerRegistration, now: Instant) throws(ControllerError) {
         guard !known.isFenced, !silentPeers(of: known.id, now: now).isEmpty else { return }
         throw ControllerError(
@@ -84,8 +87,8 @@ extension Controller {
 }
 
 extension MetadataDraft {
-    /// Empties each ISR that has several members, all of which are `failed` brokers. All members of such an ISR become
-    /// eligible leader replicas (KIP-966).
+    /// Empties a partition's ISR if all its members are in `failed`. The removed members become eligible leader
+    /// replicas (KIP-966). This method skips an ISR that has only one member.
     fileprivate mutating func emptyISRs(within failed: [BrokerID]) {
         let before = image
         before.forEachPartition { topic, key, partition in

@@ -72,7 +72,8 @@ extension Controller {
         _ id: Identifier?, by principal: Identifier, for period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
         let token = try delegationToken(id)
-        // As in Kafka, a renewal checks the expiry before the ownership.
+        // Check first whether the token has expired, and then whether the principal may renew the token. Kafka uses the
+        // same order.
         guard !token.isExpired(at: now) else { throw ControllerError(.delegationTokenExpired) }
         try checkRenewer(principal, of: token)
         return extendExpiry(token, for: min(period ?? tokenPeriod, tokenPeriod), at: now)

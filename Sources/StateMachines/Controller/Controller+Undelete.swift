@@ -18,9 +18,12 @@ public struct TopicUndeletion: Sendable {
     }
 }
 
-/// The undeletion of topics, which has two phases (docs/design/replication.md). First the controller reserves the topic
-/// name, and the brokers restore their retained logs and report these logs. Then the controller creates the topic, with
-/// the replicas that have complete logs as the ISR. The topic therefore never has a leader whose log is missing.
+/// The controller's operations for undeleting a topic (docs/design/replication.md). An undeletion has two phases, so
+/// that the topic never has a leader whose log is missing:
+///
+/// 1. The controller reserves the topic name. Each broker restores the logs that it has kept since the deletion, and
+///    reports these logs to the controller.
+/// 2. The controller creates the topic. The replicas with complete logs form the ISR.
 extension Controller {
     /// How long the controller waits for the report of an active broker before it decides without that broker.
     static let undeletionTimeout = Duration.minutes(5)
@@ -213,9 +216,11 @@ extension MetadataDraft {
                 LeaderEpoch(max(previous.leaderEpoch, election.leaderCopy.lastEpoch)).next
             partition.partitionEpoch = PartitionEpoch(previous.partitionEpoch).next
             append(.partition(partition.record(for: PartitionKey(topic.restoredID, Int32(index)))))
-            // Transactions that are still open in the leader's log must be aborted after the topic is restored. Store
-            // the log end offset in the metadata, so that the leader knows which transactions to abort. Skip a mirrored
-            // topic: its transactions end when the source cluster's markers arrive, or at a failover.
+            // After the undeletion, the leader must abort the transactions that were left open in its log. Store the
+            // log end offset in the metadata, so that the leader can distinguish these old transactions from new
+            // transactions.
+            //
+            // Skip a mirrored topic. Its transactions end when the source cluster's markers arrive, or at a failover.
             guard election.leaderCopy.hasOpenTransactions, !isMirrored else { continue }
             setState(
                 DeletedTopic.Key.restoredEnd(of: Int32(index)),

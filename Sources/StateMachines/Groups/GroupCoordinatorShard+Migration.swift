@@ -88,8 +88,8 @@ extension ConsumerGroupDraft {
             ])
         }
         add(ConsumerGroupRecordFactory.groupEpochRecord(old.id, epoch: old.generation, hash: 0))
-        // The assignment interval is measured from the timestamp of the previous target assignment. Use the timestamp
-        // 0, so that the coordinator can compute the next target assignment immediately.
+        // The coordinator waits for a minimum interval between two target assignments. Give this target assignment the
+        // timestamp 0, so that the interval has already passed and the next assignment can be computed immediately.
         add(ConsumerGroupRecordFactory.target(old.id, epoch: old.generation, at: Timestamp(0)))
     }
 }

@@ -3,7 +3,7 @@ public import Model
 
 /// The journal's copy of consecutive record batches that were appended to one segment of one log.
 public struct JournalEntry: Hashable, Sendable {
-    /// The identity of the log that an entry belongs to.
+    /// Identifies the partition log whose batches a journal entry contains.
     public struct Source: Hashable, Sendable {
         /// The ID in the log's manifest file. The ID identifies the log even after its directory was renamed.
         public var logID: UUID

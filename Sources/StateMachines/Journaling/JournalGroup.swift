@@ -25,14 +25,15 @@ public enum JournalGroup {
         return block
     }()
 
-    /// Returns the size in bytes, including header and padding, of a group of journal entries whose entries total
-    /// `entryBytes` bytes.
+    /// Returns the size in bytes of a journal write that contains `entryBytes` bytes of entries. The size includes the
+    /// header, the sector checksums and the padding.
     static func size(entryBytes: Int) -> Int {
         (headerSize + entryBytes + blockPayloadSize - 1) / blockPayloadSize
             * JournalHeader.blockSize
     }
 
-    /// Returns the number of bytes of entries that fit into a group of at most `size` bytes.
+    /// Returns how many bytes of journal entries fit into one journal write of at most `size` bytes. The header and the
+    /// sector checksums take up a part of that size.
     static func entryBytesMax(inGroupOfSize size: Int) -> Int {
         size / JournalHeader.blockSize * blockPayloadSize - headerSize
     }
@@ -95,7 +96,8 @@ public enum JournalGroup {
         do throws(DecodeError) {
             while reader.remaining > 0 { entries.append(try JournalEntry(from: &reader)) }
         } catch {
-            // Corrupt bytes can match the checksum by chance, so treat a group that cannot be decoded as corrupt.
+            // The checksum matches, but the journal entries cannot be decoded. Treat the entries as corrupt, because
+            // corrupt bytes can match a checksum by chance.
             return nil
         }
         return entries

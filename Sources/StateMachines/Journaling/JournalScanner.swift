@@ -68,17 +68,17 @@ public struct JournalScanner: Sendable {
                 isDamaged = true
             }
             // An empty read means that the scan has reached the end of the file, so no more journal entries can follow.
-            // The journal is a ring buffer, and its file is shorter than the ring until the ring has been filled once.
+            // This can happen while the file is still growing to the full size of the ring buffer.
             guard !sectors.isEmpty else { return nil }
         }
         return nil
     }
 
-    /// Returns true if `sectors` shows corruption. `sectors` holds the disk sectors that follow the journal's last
+    /// Returns true if any of `sectors` is corrupt. The caller passes the disk sectors that follow the journal's last
     /// valid entry.
     ///
-    /// A power loss can leave zeroed or missing sectors in a part of the file that was just being added. Such sectors
-    /// do not count as corruption.
+    /// If the power fails while the journal file is being extended, the new sectors can be zeroed or missing. Such
+    /// sectors do not count as corrupt.
     private func hasDamagedSector(_ sectors: SharedBytes, expectedBytes: Int) -> Bool {
         stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
             let sector = sectors[

@@ -14,7 +14,8 @@ enum JournalSector {
     private static let unusedSectorChecksum = SharedBytes([UInt8](repeating: 0, count: payloadSize))
         .crc32c(0..<payloadSize)
 
-    /// Appends `bytes` to the sectors in `writer`, and leaves space for the checksum of each sector that becomes full.
+    /// Appends `bytes` to `writer`, split into disk sectors. At the end of each full sector, this method leaves space
+    /// for the sector's checksum.
     static func append(_ bytes: SharedBytes, to writer: inout ByteWriter) {
         var start = 0
         while start < bytes.count {

@@ -24,8 +24,9 @@ public struct JournalState: Sendable {
     /// directly. Batches that go through the journal are written twice. For large appends, the second write costs more
     /// than a separate sync of the segment.
     public static let commitBytesLimit = 64 << 10
-    /// The journal file grows in steps of this many bytes, until the ring buffer has reached its full size. Each step
-    /// delays the appends, because they wait for the step's sync, which must also write the file system's metadata.
+    /// The journal file grows in steps of this many bytes, until the file has reached its full size. A sync after such
+    /// a step is slower than usual, because it must also write file system metadata. Each step therefore delays the
+    /// appends.
     static let growthBytes = 1 << 20
     /// The minimum interval between two releases of journal space. A release rewrites the journal's header to free old
     /// entries in the ring buffer. The minimum does not apply while the ring buffer is at least half full.
@@ -35,8 +36,8 @@ public struct JournalState: Sendable {
     /// A sync that takes at least this long counts as slow. A slow sync is taken as a sign that the disk has reached
     /// its limit of write operations per second (IOPS).
     static let slowSync = Duration.milliseconds(10)
-    /// The minimum interval between two syncs of the journal after a slow sync has occurred. The minimum applies for
-    /// `spacingDuration` after the slow sync (docs/design/storage.md).
+    /// The minimum interval between two syncs of the journal while syncs are rate-limited. A slow sync turns on the
+    /// rate limit for `spacingDuration` (docs/design/storage.md).
     static let syncSpacing = Duration.milliseconds(2)
     static let spacingDuration = Duration.seconds(5)
 
@@ -48,7 +49,7 @@ public struct JournalState: Sendable {
         /// The byte range to add to the end of the journal file before the entries are written. The range is filled
         /// with blocks that are marked as unused. The range is empty unless the file must grow.
         public var growth: Range<Int> = 0..<0
-        /// The journal position at which the group of entries is written.
+        /// The position in the journal at which to write the entries in `commits`.
         public var position: Int
         /// The encoded journal entries to write. Each element holds the entries that were passed to one call of
         /// `JournalState.submit`. The list is empty if this write stores no entries.
@@ -56,8 +57,8 @@ public struct JournalState: Sendable {
     }
 
     public enum Effect: Hashable, Sendable {
-        /// Perform this write on the journal file and sync the file. Then report the result by calling `writeSynced`,
-        /// `writeFoundNoSpace` or `close`.
+        /// The caller must perform this write on the journal file and sync the file. It must then report the result to
+        /// `JournalState` by calling `writeSynced`, `writeFoundNoSpace` or `close`.
         case write(Write)
         /// Notify the callers that the `count` oldest unfinished submissions (see `submit`) have finished. If
         /// `isDurable` is false, the journal has failed to make their entries durable. Each affected partition log must
@@ -65,8 +66,9 @@ public struct JournalState: Sendable {
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
-        /// The journal has finished the work that `drain` started. If `isEmpty` is true, the journal has no entries
-        /// left to replay.
+        /// Reports the result of `drain`, which empties and closes the journal. `isEmpty` is true if no entries are
+        /// left to replay. It is false if the journal was closed earlier, for example because its log directory has
+        /// failed.
         case drained(isEmpty: Bool)
     }
 
@@ -77,29 +79,30 @@ public struct JournalState: Sendable {
         let end: Int
         /// The number of bytes by which the write extends the file.
         let growth: Int
-        /// The journal position at which a replay must start once this write has completed. When the write completes,
-        /// `header.firstLive` is set to this value.
+        /// The value that `header.firstLive` gets when this write completes. That value is the position from which
+        /// crash recovery replays the journal.
         let firstLive: Int
     }
 
-    /// The journal's header, which normally equals the header on disk.
+    /// The in-memory copy of the journal's header. This copy normally equals the header on disk.
     ///
-    /// The two differ briefly when the journal file grows. `header.initializedBytes` increases first. The header on
-    /// disk is updated with the journal's next write and sync.
+    /// When the journal file grows, `initializedBytes` is first increased only in this copy. The journal's next write
+    /// then updates the header on disk.
     public private(set) var header: JournalHeader
     /// The maximum number of bytes that one call of `submit` accepts. The same limit applies to the total size of the
     /// entries in one write to the journal file.
     public let commitBytesMax: Int
     /// The maximum total size in bytes of the entries that were submitted to the journal and are waiting to be written.
     private let waitingBytesMax: Int
-    /// True if the next write must also store the journal's header. The header on disk is outdated after a write has
-    /// extended the journal file, because the header contains the initialized size of the file.
+    /// True if the next write must also store the journal's header. The header records how many bytes of the journal
+    /// file are initialized, so the header must be rewritten after the file has grown.
     private var isHeaderDue = false
     /// The journal position after the newest group of entries that has been synced.
     private var syncedEnd: Int
     private var waiting: [SharedBytes] = []
-    /// The space in the ring buffer that is reserved for submitted entries. The value assumes the worst case, in which
-    /// the entries of each call of `submit` are written separately and each write adds its own padding.
+    /// The number of bytes reserved in the journal for entries that are waiting to be written. Each journal write adds
+    /// a header and padding. The reservation assumes the worst case, which is a separate write for each call of
+    /// `submit`.
     private var reservedBytes = 0
     private var inFlight: WriteInFlight?
     private var earliestWrite = Instant.zero
@@ -107,8 +110,8 @@ public struct JournalState: Sendable {
     /// The position from which the journal must keep its entries, or nil if no log depends on the journal. The journal
     /// must keep an entry until the entry's batches have been synced in their log's segment files.
     private var retainedPosition: Int?
-    /// The earliest time at which the journal may again free the space of entries that are no longer needed. `urgent`
-    /// applies if the journal is at least half full or is being emptied. Otherwise `relaxed` applies.
+    /// The earliest time at which the journal may again discard old entries to free space. The `urgent` time applies if
+    /// the journal is at least half full or is being emptied. Otherwise the `relaxed` time applies.
     private var earliestRelease = (relaxed: Instant.zero, urgent: Instant.zero)
     /// The deadlines of the pending timers that this state machine has requested. When a timer expires, the caller
     /// calls `wake`, which removes the deadline from this list.
@@ -150,11 +153,11 @@ public struct JournalState: Sendable {
 
     // MARK: Events
 
-    /// Queues encoded journal entries for the next write. Call `retainGroups` first, which protects new entries from
-    /// being overwritten.
+    /// Queues encoded journal entries for the next write. The caller must first call `retainGroups`, so that the
+    /// journal does not overwrite these entries while they are still needed.
     ///
-    /// Returns nil if the journal is full. The partition logs then sync their own segment files instead of using the
-    /// journal, because waiting for journal space would delay producers.
+    /// Returns nil if the journal is full. Waiting for space would delay producers, so the partition logs then bypass
+    /// the journal and sync their own segment files.
     public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
         precondition(!commit.isEmpty, "a commit must have an entry")
         guard canAcceptCommit(ofSize: commit.count) else { return nil }
@@ -196,11 +199,10 @@ public struct JournalState: Sendable {
         return syncedEnd
     }
 
-    /// Allows the journal to overwrite old entries that `retainGroups` has protected. The entries below `position` lose
-    /// their protection, and the later entries stay protected.
+    /// Allows the journal to overwrite the entries below `position`. An earlier call of `retainGroups` has made the
+    /// journal keep these entries. The journal continues to keep the entries from `position` on.
     ///
-    /// - Parameter position: A journal position that `retainGroups` has returned, or nil to end the protection of all
-    ///   entries.
+    /// - Parameter position: A journal position that `retainGroups` has returned, or nil to release all entries.
     public mutating func releaseGroups(below position: Int?, now: Instant) -> [Effect] {
         retainedPosition = position
         return advance(now)
@@ -291,11 +293,11 @@ public struct JournalState: Sendable {
         return Array(waiting[..<count])
     }
 
-    /// Returns true if the next write must update the journal's header in order to free the space of entries that no
-    /// log needs any longer.
+    /// Returns true if the next journal write must free the space of obsolete entries. The write frees that space by
+    /// updating the journal's header.
     ///
-    /// The journal limits how often it frees space. If space could be freed but it is too early, this method returns
-    /// false and schedules a timer (a `wake` effect).
+    /// The journal enforces a minimum interval between these updates. If there are obsolete entries but the interval
+    /// has not passed yet, this method schedules a timer and returns false.
     private mutating func isReleaseDue(_ now: Instant, _ effects: inout [Effect]) -> Bool {
         guard retainedPosition ?? syncedEnd > header.firstLive else { return false }
         let isUrgent = isDraining || usedBytes >= header.capacity / 2

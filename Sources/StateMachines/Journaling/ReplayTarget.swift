@@ -33,12 +33,12 @@ public struct ReplayTarget: Hashable, Sendable {
         self.syncedPosition = syncedPosition
     }
 
-    /// Returns what journal replay must do with one journal entry of this log. The result does not depend on other
+    /// Decides how to replay one entry of the write-ahead journal into this log. The result does not depend on other
     /// entries.
     ///
-    /// `generation` counts the log's truncations. If the entry has the log's current generation, no truncation has
-    /// happened since the entry was written, so the entry's byte position is still valid. Replay then writes only the
-    /// bytes that lie beyond the log's synced position.
+    /// An entry refers to a byte position in a segment, and truncating the log can make that position invalid. The
+    /// entry and the log therefore both store a count of the log's truncations (`generation`). Replay writes the entry
+    /// only if the two counts are equal, and skips the bytes that the log has already synced.
     public func action(for entry: JournalEntry) -> Action {
         if entry.source.generation < generation { return .ignore }
         if entry.source.generation > generation { return .setAside }

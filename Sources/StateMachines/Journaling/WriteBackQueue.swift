@@ -1,14 +1,14 @@
 public import Model
 
-/// The queue that determines in which order and how quickly one log directory flushes its logs in the background
-/// (decision 0509). Each *entry* of the queue stands for one flush of one log.
+/// Schedules the background flushes of the logs in one log directory (decision 0509). Each entry of the queue stands
+/// for one flush of one log.
 ///
-/// Until a log is flushed, its latest records may be durable only in the directory's journal. The journal must
-/// therefore keep all data from the journal position `retainedPosition` on.
+/// The queue avoids bursts of writes, because a disk with an IOPS limit stalls all writes after a burst. It therefore
+/// flushes the logs in small groups, called *batches*. Only one group is in flight at a time, and the queue normally
+/// pauses between groups.
 ///
-/// Some disks limit the writes per second. After a burst of writes, such a disk stalls all writes, including the
-/// journal's writes. To avoid bursts, the queue flushes only a few logs at a time (a *batch* of flushes). It has at
-/// most one batch in flight, and normally pauses between the batches.
+/// Until a log is flushed, its latest records may be durable only in the directory's write-ahead journal.
+/// `retainedPosition` is the position from which the journal must keep its data for these logs.
 public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The reason why a log must be flushed. A log can be queued for several reasons, and one flush satisfies all of
     /// them.
@@ -25,8 +25,10 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
 
     /// The current load on the log directory, which determines how quickly the queue flushes the logs.
     public struct Load: Sendable {
-        /// The fill level of the fuller of two buffers, where 1 means full. One buffer is the memory for record batches
-        /// that are not yet written to their segments. The other buffer is the journal's ring buffer.
+        /// How full the write buffers are, where 1 means full. The value is the higher of two fill levels:
+        ///
+        /// - The fill level of the journal's ring buffer.
+        /// - The fill level of the memory for record batches that are not yet written to their segments.
         public var pressure: Double
         /// The start time of the latest commit in the log directory. Here, a commit is the disk I/O that makes new
         /// appends durable.
@@ -59,13 +61,12 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The time without appends after which the log directory counts as idle. The time is measured from
     /// `Load.lastCommit`. The queue flushes the logs of an idle directory without delay.
     static var quietTime: Duration { .seconds(1) }
-    /// The longest pause between flushing one set of logs and flushing the next set. The queue uses this pause while
-    /// `Load.pressure` is at most `lowPressure`, and a shorter pause at a higher pressure.
+    /// The longest pause between two rounds of log flushes. The queue uses this pause while the write buffers have
+    /// plenty of space (`Load.pressure` is at most `lowPressure`). The pause gets shorter as the buffers fill up.
     static var pauseMax: Duration { .milliseconds(80) }
     static var lowPressure: Double { 0.5 }
-    /// The value of `Load.pressure` at or above which the queue runs its flushes back to back, without pauses.
-    /// `Load.pressure` is the fill level of the fuller of two buffers: the journal, and the memory for unwritten
-    /// batches.
+    /// The buffer fill level (`Load.pressure`) at which the queue stops pausing between flushes. Two buffers count: the
+    /// journal, and the memory for unwritten batches. It is enough that either buffer reaches this level.
     static var highPressure: Double { 0.875 }
     static var batchSizes: (paced: Int, unpaced: Int, scarce: Int) { (4, 16, 500) }
 
@@ -82,11 +83,11 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// that are no longer waiting.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// For each log flush, the position of the oldest journal entry that must be kept until the flush has succeeded.
-    /// The list is sorted by position.
+    /// The journal position of each log flush, in ascending order. The write-ahead journal must keep its entries from
+    /// that position on until the flush has succeeded.
     ///
-    /// A completed flush stays in the list until all flushes before it have completed too. The first element therefore
-    /// always belongs to an unfinished flush.
+    /// Completed flushes are removed only from the front of the list. The first element always belongs to an unfinished
+    /// flush, but later elements may belong to completed flushes.
     private var positions: ArraySlice<(id: ID, position: Int)> = []
     private var batchRemainder = 0
     private var lastBatchEnd: Instant?
@@ -96,8 +97,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The number of log flushes that are queued or in progress.
     public var count: Int { stages.count }
 
-    /// The position of the oldest journal entry that the journal must keep, because a log flush in this queue has not
-    /// completed yet. The value is nil if no flush in this queue requires the journal to keep entries.
+    /// The position from which the journal must keep its entries. A log needs its journal entries until the log has
+    /// been flushed. The value is nil if no log in this queue needs any journal entries.
     public var retainedPosition: Int? { positions.first?.position }
 
     // MARK: Events
@@ -119,7 +120,7 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         lines[reason.rawValue].append((id, now))
     }
 
-    /// Removes a flush from the queue after the flush has synced the log's segments.
+    /// Records that a log's segments have been synced successfully, and removes the log's entry `id` from the queue.
     public mutating func flushSucceeded(_ id: ID, now: Instant) {
         endFlush(of: id, now: now)
         stages[id] = nil
@@ -196,9 +197,10 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         return next
     }
 
-    /// Returns the time at which the oldest waiting flush in the queue for `reason` was added, or nil if no flush waits
-    /// in that queue. As a side effect, removes the flushes that have already started or completed from the front of
-    /// that queue.
+    /// Returns the time at which the oldest waiting flush for `reason` was queued, or nil if there is no such flush.
+    ///
+    /// This method also removes outdated entries from the front of the queue. An entry is outdated once its flush has
+    /// started.
     private mutating func oldest(for reason: Reason) -> Instant? {
         while let first = lines[reason.rawValue].first {
             if stages[first.id] == .waiting { return first.since }

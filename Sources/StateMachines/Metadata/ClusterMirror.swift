@@ -24,12 +24,12 @@ public struct ClusterMirror: Sendable {
     /// A number that increases with each change of the mirror or of its topics.
     public let revision: Int64
     public let definition: ClusterMirrorDefinition
-    /// The time at which the coordinator began to compute the mirror's newest cut, or nil if the mirror has no cut. A
-    /// cut is the transactionally consistent set of offsets to which a failover truncates the topics.
+    /// The time at which the mirror last chose its truncation offsets for a failover, or nil if it has not chosen any.
+    /// A failover truncates the mirrored topics to these offsets, so that the topics are transactionally consistent.
+    /// The time is taken when the computation of the offsets begins.
     public let cutTime: Timestamp?
-    /// True if the mirror has read the consumer group offsets directly from the source cluster's `__consumer_offsets`
-    /// topic. The group offsets are then consistent with the mirrored transactions. A failover commits these group
-    /// offsets in this cluster.
+    /// True if the mirrored consumer group offsets are consistent with the mirrored transactions. This is the case if
+    /// the mirror has read the group offsets directly from the source cluster's `__consumer_offsets` topic.
     public let hasExactOffsets: Bool
     /// The topics in the order of their names, including the topics that have failed over.
     public let topics: [MirroredTopic]
@@ -128,8 +128,9 @@ extension MetadataImage {
         return names?.split(separator: ",").map { String($0) } ?? []
     }
 
-    /// Returns the time of a mirror's newest cut (its transactionally consistent failover offsets), or nil if the
-    /// mirror has no cut.
+    /// Returns the time at which a cluster mirror last chose its truncation offsets for a failover, or nil if it has
+    /// not chosen any. A failover truncates the mirrored topics to these offsets, so that the topics are
+    /// transactionally consistent.
     public func cutTime(ofMirror name: Identifier) -> Timestamp? {
         config(ClusterMirror.Key.cutTime, of: ConfigResource(clusterMirror: name))
             .flatMap { Int64($0) }.map { Timestamp($0) }
@@ -159,8 +160,9 @@ extension MetadataImage {
         return MirroredTopic(id: id, name: topic.name, state: state)
     }
 
-    /// Returns the configs that block writes to a topic because of a planned failover, or nil if the topic has no such
-    /// configs. A planned failover sets them in the source cluster, and they stay in effect after the failover.
+    /// Returns the topic configs with which a planned failover has made the topic read-only, or nil if the topic has no
+    /// such configs. A planned failover sets these configs in the source cluster. The configs stay in effect after the
+    /// failover.
     public func fence(ofTopic name: Identifier) -> SwitchFence? {
         SwitchFence { config($0, of: ConfigResource(.topic, name)) }
     }

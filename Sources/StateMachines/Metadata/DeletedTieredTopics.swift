@@ -2,8 +2,8 @@ internal import Model
 
 /// The cluster-wide configs that list the IDs of all deleted tiered topics (docs/design/tiered-storage.md).
 ///
-/// The config `configName` has the newest IDs. When that config is full, its value moves to a config whose name has a
-/// numeric suffix, because the length of a config value is limited.
+/// The length of a config value is limited, so the list is split across several configs. New IDs are added to the
+/// config `configName`. When that config is full, its IDs move to a new config with a numeric suffix in its name.
 public enum DeletedTieredTopics {
     public static let configName = "remote.log.storage.deleted.topics"
     /// The maximum number of IDs of deleted topics that one config value lists.

@@ -9,23 +9,27 @@ public import Model
 /// The set is stored as a cluster-wide broker config in the recovered metadata itself. Every node that loads the
 /// recovered metadata thus learns at the same moment that it must not delete records.
 public struct DeletionHold: Hashable, Sendable {
-    /// The name of the config that lists the IDs of the brokers that must not delete records. The entry `*` stands for
-    /// all nodes. The restriction begins when an operator recovers the metadata quorum. The command `martlet
-    /// metadata-quorum confirm-recovery` ends the restriction, except for the brokers that are down at that time.
+    /// The name of the config that suspends the deletion of records after a recovery of the metadata quorum. The
+    /// config's value lists the IDs of the affected brokers, and `*` stands for all nodes.
+    ///
+    /// The command `martlet metadata-quorum confirm-recovery` allows deletion again. Brokers that are down during that
+    /// command stay in the list.
     public static let configName = "quorum.recovery.unconfirmed.brokers"
     /// The name of the config that stores the metadata offset of the latest quorum recovery. The config stays set after
     /// an operator has confirmed the recovery.
     public static let recoveryOffsetConfigName = "quorum.recovery.offset"
 
-    /// True if the ban on deleting records applies to all nodes, not only to the brokers in `brokers`. The ban then
-    /// also covers the controllers, and any brokers that are missing from the recovered metadata.
+    /// True if the deletion of records is suspended on all nodes, including the controllers and any brokers that are
+    /// missing from the metadata. If the value is false, deletion is suspended only on the brokers in `brokers`.
     ///
-    /// A quorum recovery sets this value to true. The first run of `martlet metadata-quorum confirm-recovery` sets it
-    /// to false.
+    /// A recovery of the metadata quorum sets this value to true. The first run of `martlet metadata-quorum
+    /// confirm-recovery` sets it to false.
     public let coversAllNodes: Bool
     /// The brokers that must not delete records, because their metadata may be outdated after a recovery of the
-    /// metadata quorum. The command `martlet metadata-quorum confirm-recovery` removes the running brokers from this
-    /// set. A broker that is down at that time stays in the set.
+    /// metadata quorum.
+    ///
+    /// An operator lifts this restriction with `martlet metadata-quorum confirm-recovery`. That command removes a
+    /// broker from this set only if the broker is running.
     public let brokers: Set<BrokerID>
 
     public init(coversAllNodes: Bool, brokers: Set<BrokerID>) {
@@ -51,12 +55,11 @@ public struct DeletionHold: Hashable, Sendable {
     /// is that the node's metadata may be outdated after a recovery of the metadata quorum.
     public func covers(_ node: BrokerID) -> Bool { coversAllNodes || brokers.contains(node) }
 
-    /// Returns the brokers that still must not delete records after an operator confirms a recovery of the metadata
-    /// quorum.
+    /// Returns the brokers that still must not delete records after `martlet metadata-quorum confirm-recovery`.
     ///
-    /// The recovery suspends the deletion of records on all brokers. A broker that has to remove records from a log
-    /// keeps a copy on disk instead. The confirmation command checks each reachable broker for such copies. An
-    /// unchecked broker might have copies that the operator has not seen, so only the checked brokers resume deleting.
+    /// After a recovery of the metadata quorum, brokers delete no records permanently. If a broker must remove records
+    /// from a log, it saves a copy. The command checks each reachable broker for such copies, and allows only these
+    /// brokers to delete records again. An unchecked broker might have copies that the operator has not seen.
     ///
     /// - Parameter examined: The brokers that the command has checked.
     /// - Parameter registered: All registered brokers.

@@ -1,19 +1,19 @@
 public import Model
 
 /// The methods with which the Raft leader confirms that it is still the leader, without writing a record. The technique
-/// resembles ReadIndex (Ongaro's dissertation §6.4). The brokers' leadership leases depend on this confirmation
-/// (decision 0010).
+/// resembles ReadIndex (Ongaro's dissertation §6.4). The leases that let brokers act as partition leaders depend on
+/// this confirmation (decision 0010).
 ///
-/// The leader sends BeginQuorumEpoch to the voters again. If a majority accepts the request, no newer leader had been
-/// elected at the time when the request was sent.
+/// The leader sends BeginQuorumEpoch to the voters again. If a majority accepts the request, the sender was still the
+/// leader when it sent the request.
 ///
-/// A voter that accepts the request also restarts its fetch timeout, which delays the next election. The voter does not
-/// restart the timeout if it has lost its connection to the leader, or if the leader lacks committed records (see
-/// `postponeElection`).
+/// As a side effect, each voter that accepts the request normally restarts its fetch timeout, which delays the next
+/// election. See `postponeElection` for the exceptions.
 extension Raft {
-    /// The latest time at which this replica is known to have been the leader, according to the confirmations of a
-    /// majority of the voters. The value is `.distantFuture` for a sole voter, and nil if this replica is not the
-    /// leader or a majority has not confirmed its leadership yet.
+    /// The latest time for which a majority of the voters has confirmed that this replica was the leader.
+    ///
+    /// The value is `.distantFuture` if this leader is the only voter. The value is nil if this replica is not the
+    /// leader, or if no majority has confirmed the leadership yet.
     public var confirmedAt: Instant? {
         guard case .leader(let state) = role else { return nil }
         let times = voters.voters.compactMap { voter in
@@ -32,8 +32,9 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
-    /// Returns the voters that have not yet accepted a BeginQuorumEpoch since the latest call of `requestConfirmation`.
-    /// The result is empty once a majority has accepted such a request.
+    /// Returns the voters that still have to confirm this node's leadership. A voter confirms it by accepting a
+    /// BeginQuorumEpoch request after the latest call of `requestConfirmation`. The result is empty once a majority has
+    /// confirmed the leadership.
     func unconfirmedVoters(of leader: Leader) -> [ReplicaKey] {
         guard let requested = leader.confirmationRequestedAt else { return [] }
         func isCurrent(_ time: Instant?) -> Bool { time.map { $0 >= requested } ?? false }
@@ -44,14 +45,14 @@ extension Raft {
     /// Restarts this follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The follower starts no
     /// election until the timeout expires.
     ///
-    /// Postponing the election protects the brokers' leases. A lease is the active controller's promise that a broker
-    /// remains the leader of its partitions for a short time. A newly elected controller could break that promise.
+    /// The delay protects the brokers' leases. A lease is the active controller's guarantee that a broker remains the
+    /// leader of its partitions for a short time. A newly elected controller could violate that guarantee.
     ///
-    /// This method does nothing in two cases:
+    /// This method does not delay the election in two cases:
     ///
     /// - The follower has found that the quorum leader lacks committed records, so another leader must be elected.
-    /// - The follower has lost its connection to the quorum leader. If this follower becomes the active controller, it
-    ///   must wait for the leases to expire (docs/design/replication.md).
+    /// - The follower has lost its connection to the quorum leader. The leases are then protected in another way: if
+    ///   this follower wins the election, it must wait for them to expire (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure,
             !state.isLeaderRejected

@@ -64,7 +64,8 @@ extension Raft {
         }
     }
 
-    /// Lifts the voting restrictions of a follower whose log is durable up to a high watermark of its leader.
+    /// Lets this follower vote normally if it has caught up, which means that its log is durable up to
+    /// `leaderHighWatermark`. Until then, voting is restricted for a new voter and for a voter that has lost log data.
     mutating func checkCaughtUp(to leaderHighWatermark: Offset, _ effects: inout [Effect]) {
         checkNewVoterCaughtUp(to: leaderHighWatermark, &effects)
         checkLostDataRecovered(upTo: leaderHighWatermark, &effects)

@@ -210,8 +210,11 @@ extension Raft {
         advanceHighWatermark(&effects)
         // The followers may have committed the leader's records before the leader's own log was durable.
         if hasCommittedInTerm { checkNewVoterCaughtUp(to: reportedHighWatermark, &effects) }
-        // A follower must not wait for the next Fetch response. An idle leader delays that response, and can fail
-        // before it responds. The quorum would then lack a vote, although this node has reported that it is ready.
+        // Check whether this follower has now caught up with the leader. If the follower is a new voter or has lost log
+        // data, its voting is restricted until that check succeeds.
+        //
+        // Do not leave the check to the next Fetch response, because an idle leader delays that response. If the leader
+        // failed in the meantime, the election would lack this follower's vote.
         if case .follower(let state) = role {
             checkCaughtUp(to: state.reportedHighWatermark, &effects)
         }

@@ -5,8 +5,10 @@ public import Model
 /// Timeouts only ever become longer than configured. Broker leases rely on that: a follower never campaigns sooner
 /// than the configured fetch timeout allows.
 extension Raft {
-    /// Returns true if this node follows a leader from which it has not fetched within the fetch timeout. An observer
-    /// stays in that state until it discovers another leader.
+    /// Returns true if this node is a follower and its fetch timeout has expired.
+    ///
+    /// An observer (a follower without a vote) cannot react to the timeout by starting an election. For an observer,
+    /// the result can therefore stay true until it discovers another leader.
     public func hasFetchTimedOut(at now: Instant) -> Bool {
         guard case .follower(let state) = role else { return false }
         return state.fetchDeadline <= now

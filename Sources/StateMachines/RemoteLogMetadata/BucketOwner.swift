@@ -13,8 +13,10 @@ public struct BucketOwner: Hashable, Sendable {
         /// The broker has the right cluster ID, but an unknown address. The bucket stores the broker addresses of the
         /// cluster that owns the remote segments, and this broker's address is not among them.
         case otherAddresses
-        /// The broker's cluster metadata is an outdated copy. The cluster that owns the key prefix stores a random
-        /// token both in its metadata and in the bucket, but this broker's metadata lacks the bucket's current token.
+        /// The broker runs on an outdated copy of the cluster metadata.
+        ///
+        /// The cluster that owns the bucket regularly writes a new random token to both its metadata and the bucket. A
+        /// broker's metadata counts as outdated if the bucket's current token is missing from that metadata.
         case outdatedMetadata
     }
 
@@ -32,23 +34,26 @@ public struct BucketOwner: Hashable, Sendable {
         }
     }
 
-    /// The name of the cluster-wide config that lists the ownership tokens which the cluster has issued, with the
-    /// newest token last. A cluster may change the bucket only if this list contains the token that is stored in the
-    /// bucket.
+    /// The name of the cluster-wide config that lists the cluster's ownership tokens, with the newest token last.
+    ///
+    /// An ownership token is a random value that a cluster writes to both this config and the tiered storage bucket. A
+    /// cluster may change the bucket only if the bucket's token is in the cluster's list.
     public static let tokensConfigName = "remote.log.storage.owner.tokens"
     /// The name of the broker setting that forbids the cluster to write or delete objects in the tiered storage bucket.
     public static let readOnlyConfigName = "remote.log.storage.read.only"
-    /// The name of the broker setting that lets a cluster take over the bucket's key prefix automatically, if the
-    /// owning cluster does not object in time.
+    /// The name of the broker setting that lets a cluster automatically take over the tiered storage data of another
+    /// cluster. The cluster writes a takeover request to the bucket. The takeover succeeds unless the current owner
+    /// rejects the request in time.
     public static let automaticTakeOverConfigName = "remote.log.storage.auto.take.over.enable"
     /// The maximum size in bytes of the object that stores the bucket's owner.
     public static let sizeMax = 256 << 10
     private static let renewalInterval = Duration.minutes(5)
-    /// The minimum number of recent ownership tokens that the cluster metadata keeps.
+    /// The minimum number of recent tokens that the cluster metadata keeps. A token is a random value that proves that
+    /// the cluster owns the tiered storage bucket.
     ///
-    /// A cluster regularly writes a new random token to both its metadata and the bucket. A broker is allowed to change
-    /// the bucket only if the bucket's token is also in the metadata. A delayed write can replace the bucket's token
-    /// with an older token. Keeping the older tokens ensures that the brokers do not lose access in that case.
+    /// The cluster regularly writes a new token to both its metadata and the bucket. Brokers can change the bucket only
+    /// while the bucket's token is in the metadata. The metadata also keeps older tokens, because a delayed write can
+    /// put an older token back into the bucket.
     private static let tokensMin = 16
 
     public let clusterID: String
@@ -56,16 +61,17 @@ public struct BucketOwner: Hashable, Sendable {
     /// cluster stores the token both in the bucket and in its cluster metadata, and replaces the token regularly. A
     /// broker may change the bucket only if the broker's cluster metadata contains this token.
     public var token: String?
-    /// The inter-broker addresses of the cluster that owns the bucket. The ownership check rejects a broker whose
-    /// address is not in this list. An empty list turns off this address check.
+    /// The inter-broker addresses of the cluster that owns the bucket. A broker may change the bucket only if its
+    /// address is in this list. If the list is empty, addresses are not checked.
     public var addresses: [String] = []
     /// The offset that the owning cluster's metadata log had reached when the cluster generated the current value of
     /// `token`.
     public var metadataOffset = Offset.none
-    /// The time at which the ownership token was issued.
+    /// The time at which the bucket's owner last replaced `token`, the random value that proves its ownership.
     public var renewalTime = Timestamp(0)
-    /// The random ID of a pending request to become the bucket's new owner (`OwnershipClaim`), or nil if no request is
-    /// pending. If a broker of the current owner is still running, that broker rejects the request by removing the ID.
+    /// The random ID of a pending request to take over the bucket (`OwnershipClaim`), or nil if no request is pending.
+    /// If the cluster that owns the bucket is still running, one of its brokers rejects the takeover by clearing this
+    /// field.
     public var claim: String?
     /// The incarnation IDs of the registered brokers in the owning cluster. A broker process that has one of these IDs
     /// is known to belong to that cluster. A process that was started from a copy of a broker's disks has a different
@@ -110,12 +116,12 @@ public struct BucketOwner: Hashable, Sendable {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Checks whether a broker belongs to the cluster that this record names as the owner of the bucket. Returns nil if
-    /// it does, and otherwise the reason why it does not.
+    /// Checks whether a broker belongs to the cluster that owns the bucket. Returns nil if the check passes, and
+    /// otherwise the reason for the failure.
     ///
     /// - Parameter address: The broker's inter-broker address, or nil to skip the check of the address.
-    /// - Parameter tokens: The ownership tokens in the broker's cluster metadata. If this record has a token, the check
-    ///   fails unless `tokens` contains it.
+    /// - Parameter tokens: The random values with which the broker's cluster proves its ownership. They come from the
+    ///   cluster metadata. If the bucket stores a `token`, this list must contain that token.
     public func denial(clusterID: String, address: String?, tokens: [String]) -> Denial? {
         guard clusterID == self.clusterID else { return .otherCluster }
         if let address, !addresses.isEmpty, !addresses.contains(address) { return .otherAddresses }
@@ -123,31 +129,34 @@ public struct BucketOwner: Hashable, Sendable {
         return nil
     }
 
-    /// Returns true if the cluster that owns the bucket should issue a new ownership token. This is the case if there
-    /// is no token, if the periodic renewal is due, or if the token was issued before `changeOffset`.
+    /// Returns true if the cluster should replace `token`, the random value that proves its ownership of the bucket. A
+    /// new token is needed if there is no token, if the periodic renewal is due, or if the token was issued before
+    /// `changeOffset`.
     ///
-    /// A cluster needs the current token in its metadata to change the bucket. A new token thus locks out any second
-    /// cluster that was started from an old copy of the owner's metadata.
+    /// A cluster can change the bucket only if its metadata contains the current token. A clone that was started from
+    /// an old copy of the metadata lacks the new token, and is therefore locked out.
     ///
     /// - Parameter changeOffset: The metadata offset of the latest event that requires a new token, such as a change of
     ///   a topic's configs.
     public func needsRenewal(changeOffset: Offset, now: Timestamp) -> Bool {
         let age = now - renewalTime
-        // Also renew the token if `age` is far below zero. This happens if a broker with a wrong clock has stored a
-        // `renewalTime` in the future. Without this rule, the periodic renewals would stop until that future time.
+        // Also renew the token if its last renewal appears to be far in the future (negative `age`). A broker with a
+        // wrong clock can store such a `renewalTime`. Without this rule, the periodic renewals would stop until that
+        // future time.
         return token == nil || metadataOffset < changeOffset || age >= Self.renewalInterval
             || age <= .zero - Self.renewalInterval
     }
 
-    /// Returns true if the broker is known to belong to the cluster that owns the bucket. Only such a broker is allowed
-    /// to delete remote segments. This rule protects the segments from a second cluster that was started on copies of
-    /// the owner's disks.
+    /// Returns true if `broker` counts as a member of the cluster that owns the bucket. Only members are allowed to
+    /// delete remote segments. This rule protects the segments from a second cluster that runs on copies of the owner's
+    /// disks.
     ///
-    /// The bucket stores a list with the incarnation ID and the location (machine and metadata directory) of each of
-    /// the owner's brokers. The result is true if the list contains the incarnation ID or the location of `broker`.
+    /// The bucket stores a list of the members. `broker` must match an entry by its incarnation ID or by its location
+    /// (machine and metadata directory).
     ///
-    /// Right after a cluster has taken over the bucket, the list is empty, and the result is true for every broker.
-    /// During that time, only the caller's check of the ownership token (`token`) protects the segments.
+    /// As an exception, every broker passes while the list is empty, which happens right after a takeover of the
+    /// bucket. The only protection is then the caller's check that the cluster metadata contains the bucket's random
+    /// `token`.
     public func confirms(_ broker: BrokerIdentity) -> Bool {
         locations.isEmpty || lists(broker)
     }
@@ -167,13 +176,13 @@ public struct BucketOwner: Hashable, Sendable {
         return next
     }
 
-    /// Stores the current brokers of the cluster that owns the bucket. This method also removes any pending request of
-    /// another cluster to become the owner (`claim`), which rejects that request.
+    /// Updates the list of brokers in the cluster that owns the bucket. If another cluster has requested to take over
+    /// the bucket, this method rejects the request by clearing `claim`.
     ///
     /// - Parameters:
     ///   - registered: The incarnation ID of each registered broker. These IDs replace the stored IDs.
-    ///   - broker: The broker that makes the update. The caller must have verified that it belongs to the owning
-    ///     cluster.
+    ///   - broker: The broker that makes the update. The caller must have verified that this broker belongs to the
+    ///     owning cluster.
     ///   - location: The machine and directory in which `broker` runs.
     public mutating func confirm(
         _ registered: [BrokerID: String], by broker: BrokerID, at location: String
@@ -184,10 +193,11 @@ public struct BucketOwner: Hashable, Sendable {
         locations[broker] = location
     }
 
-    /// Returns the oldest elements of `tokens` if that list has grown too long, so that the caller can remove them. The
-    /// result never contains the current token.
+    /// Returns the old ownership tokens that the caller can remove. A token is a random value with which the cluster
+    /// proves that it owns the bucket. The result is empty while `tokens` is short, and never contains the current
+    /// token.
     ///
-    /// - Parameter tokens: The random values with which the cluster proves that it owns the bucket, oldest first.
+    /// - Parameter tokens: The cluster's tokens, oldest first.
     public func obsoleteTokens(among tokens: [String]) -> [String] {
         guard tokens.count >= 2 * Self.tokensMin else { return [] }
         return tokens.dropLast(Self.tokensMin).filter { $0 != token }

@@ -1,35 +1,36 @@
 public import Model
 
-/// The progress of a broker's attempt to make its cluster the owner of a key prefix in the tiered storage bucket
-/// (docs/design/tiered-storage.md). An *owner object* in the bucket names the current owner.
+/// Tracks a broker's attempt to make its cluster the owner of the tiered storage data in a bucket
+/// (docs/design/tiered-storage.md).
 ///
-/// A cluster must acquire the ownership again after all of its machines have rebooted or moved. Such a cluster cannot
-/// determine whether it is the original owner, or a clone that runs on copies of the owner's disks.
+/// This attempt is needed after all of the cluster's machines have rebooted or moved. The cluster could then be a clone
+/// that runs on copied disks, while the original cluster still uses the data.
 ///
-/// The broker writes a random ID (a *claim*) to the owner object, and waits. If the owner is another cluster that is
-/// still running, that cluster's periodic tiered storage task removes the claim. If the claim is still there after the
-/// wait, no other cluster is using the prefix, and the broker takes it over.
+/// 1. The broker writes a random ID (a *claim*) to the bucket's *owner object*, which names the current owner.
+/// 2. The broker waits. If another running cluster owns the data, that cluster removes the claim.
+/// 3. If the claim is still there after the wait, the broker's cluster becomes the owner.
 public struct OwnershipClaim: Sendable {
     public enum Step: Hashable, Sendable {
         /// Write a request for ownership to the bucket's owner object. The owner object records which cluster owns the
         /// tiered storage data.
         case write
         case wait
-        /// Make this cluster the owner of the tiered storage data in the bucket. This cluster has requested the
-        /// ownership earlier, and the current owner has not rejected the request within the waiting time.
+        /// Make this cluster the owner of the tiered storage data in the bucket. Before this step, this cluster has
+        /// written a takeover request to the bucket and has waited. The current owner has not rejected the request
+        /// during that wait.
         case takeOver
     }
 
-    /// The number of times that a broker must read the same takeover request from the bucket before it takes over the
-    /// key prefix.
+    /// How many times a broker must read the same takeover request before it takes over the bucket's key prefix.
     ///
-    /// The broker waits so that the current owner of the prefix has time to reject the takeover. The owner cannot do
-    /// that during an outage of the object store. Counting successful reads ensures that an outage does not use up the
-    /// waiting time.
+    /// The broker writes a takeover request to the bucket, and then reads the request repeatedly to check whether the
+    /// current owner has rejected it. A fixed waiting time alone would not be safe. That time could pass during an
+    /// outage of the object store, when the owner is unable to reject the request.
     private static let readsMin = 10
-    /// The minimum time that a broker waits before it takes over the ownership of a key prefix in the bucket. The wait
-    /// starts when the broker first sees the takeover request in the bucket, and gives the cluster that owns the prefix
-    /// time to reject the request. The broker also waits until it has read the request `readsMin` times.
+    /// The minimum time that a broker waits before it takes over a key prefix in the bucket from another cluster.
+    ///
+    /// A takeover begins with a request that is written to the bucket. The wait gives the current owner time to reject
+    /// that request, and starts when this broker first reads the request.
     private static let ageMin = Duration.seconds(15)
 
     private var pending: (id: String, since: Instant, reads: Int)?

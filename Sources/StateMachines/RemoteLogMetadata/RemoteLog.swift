@@ -46,16 +46,16 @@ public struct RemoteLog: Sendable {
     }
 
     /// Returns the remote segment to read at `offset`, and the offset range to read from it. Returns nil if there is no
-    /// such segment. If several segments qualify, this method chooses the segment whose range ends at the highest
-    /// offset.
+    /// such segment. If several segments qualify, this method chooses the range that ends at the highest offset.
     ///
-    /// The method avoids damaged segments. It also avoids segments that await deletion because tiered storage was
-    /// disabled, since their records can be outdated. If no other segment contains `offset`, the method returns an
-    /// avoided segment in two cases:
+    /// The first search skips two kinds of segments:
     ///
-    /// - `offset` is below the start of the local log.
-    /// - Tiered storage was enabled again, and the segment is undamaged and has the only remote copy of its first
-    ///   records (see `countsAsUploaded`).
+    /// - Damaged segments.
+    /// - Segments that were marked for deletion when tiered storage was disabled. Their records can be outdated.
+    ///
+    /// If that search finds nothing, the method falls back to the skipped segments. If `offset` is below the start of
+    /// the local log, any skipped segment is acceptable. Otherwise, the segment must still count as safely stored (see
+    /// `countsAsUploaded`).
     public func part(at offset: Offset) -> Part? {
         preferredPart(at: offset)
             ?? longestPart(at: offset) {

@@ -21,8 +21,8 @@ public struct RemoteSegmentList: Sendable {
     private var resumedOffsets: Range<Offset>?
     /// For each deleted segment, the start of the grace period during which the segment's objects stay in the bucket.
     private var markTimes: [UUID: Timestamp] = [:]
-    /// The condition of each remote segment that is not intact, by segment ID. The dictionary also has the segments
-    /// that another cluster has uploaded, although `segments` does not contain them.
+    /// The known problems of remote segments, such as missing or corrupt objects, by segment ID. A segment that another
+    /// cluster has uploaded has the entry `.foreign` here, and is not listed in `segments`.
     private var conditions: [UUID: SegmentCondition] = [:]
 
     public init(topic: Identifier) { self.topic = topic }
@@ -67,11 +67,11 @@ public struct RemoteSegmentList: Sendable {
         conditions[segment.id] != nil
     }
 
-    /// Returns true if the remote segment is known to have different records than the partition leader's log at the
-    /// same offsets.
+    /// Returns true if the remote segment is known to conflict with the partition leader's log: the two have different
+    /// records at the same offsets.
     ///
-    /// A lagging replica can discard its local log and continue from the end of a remote segment. The replica does not
-    /// choose a segment with different records for this purpose.
+    /// A lagging replica can skip ahead by restarting its log at the end of a remote segment. The replica must not use
+    /// a conflicting segment as that starting point.
     public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
@@ -82,8 +82,8 @@ public struct RemoteSegmentList: Sendable {
         (segment.endOffset, isDamaged(segment) ? 1 : 0)
     }
 
-    /// Returns true if the segment's deletion has started, and an empty object that marks the segment as deleted has
-    /// been written to the bucket.
+    /// Returns true if the segment is marked as deleted in the bucket. The mark is an empty object that is written when
+    /// the segment's deletion starts.
     public func isMarked(_ segment: RemoteSegmentMetadata) -> Bool { markTimes[segment.id] != nil }
 
     /// Returns true if the segment was deleted less than `delay` ago, so that its objects must still stay in the bucket
@@ -106,13 +106,14 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the records of `segment` count as safely stored in remote storage. The result is false for a
     /// damaged segment.
     ///
-    /// When tiered storage is disabled for a topic, the leader marks the existing remote segments as *withdrawn*, which
-    /// allows their deletion. If tiered storage is later enabled again, the leader uploads its local log again.
-    /// `resumedOffsets` is the offset range of these new uploads. A withdrawn segment counts as safely stored only if
-    /// both of these conditions hold:
+    /// The result is normally also false for a *withdrawn* segment. Such a segment was marked for deletion when tiered
+    /// storage was disabled for the topic.
     ///
-    /// - The segment starts before the new uploads start, so it has the only copy of its first records.
-    /// - The segment ends no later than the new uploads end.
+    /// An exception applies if tiered storage was enabled again, and the leader has since uploaded the offset range
+    /// `resumedOffsets`. The result for a withdrawn segment is then true if both of these conditions hold:
+    ///
+    /// - The segment starts before `resumedOffsets`, so the new uploads do not replace its first records.
+    /// - The segment does not extend beyond the end of `resumedOffsets`.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
@@ -186,17 +187,19 @@ public struct RemoteSegmentList: Sendable {
 
     /// Returns true if `segment` is damaged, and another remote segment contains the last offset of `segment`.
     ///
-    /// The deletion of a segment normally means that its records have expired. If this method returns true, the
-    /// deletion does not mean that: the leader may just be removing a damaged segment that the other segment replaces.
+    /// The deletion of a segment normally means that its records have expired. If this method returns true, however,
+    /// the leader may have deleted `segment` only because the other segment replaces it.
     private func hasReplacement(_ segment: RemoteSegmentMetadata) -> Bool {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }
 
     /// Decodes a remote segment's ID and health status (`SegmentCondition`) from `bytes`, and stores the status.
-    /// Returns false if `bytes` cannot be decoded, or if the status is invalid for the segment.
     ///
-    /// The status `foreign` (uploaded by another cluster) is valid only for a segment that is not in `segments`. Every
-    /// other status, such as corrupt or intact, is valid only for a segment in `segments`.
+    /// Returns false and stores nothing in these cases:
+    ///
+    /// - `bytes` cannot be decoded.
+    /// - The status is `foreign` (uploaded by another cluster), but `segments` contains the segment.
+    /// - The status is any other value, but the segment is missing from `segments`.
     fileprivate mutating func recordCondition(encodedIn bytes: SharedBytes) -> Bool {
         guard let (id, condition) = SegmentCondition.decode(bytes),
             (index(of: id) == nil) == (condition == .foreign)

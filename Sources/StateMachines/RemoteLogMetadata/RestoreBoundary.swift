@@ -18,9 +18,10 @@ public struct RestoreBoundary: Hashable, Sendable {
         (self.topicID, self.firstEpoch, self.endOffsets) = (topicID, firstEpoch, endOffsets)
     }
 
-    /// Parses the topic config value that stores a restore boundary. Returns nil if the value is malformed, or if it
-    /// names a topic ID other than `topicID`. The IDs differ if a tool has copied the configs of a restored topic to
-    /// another topic.
+    /// Parses a `RestoreBoundary` from the value of a topic config. Returns nil if the value is malformed.
+    ///
+    /// Also returns nil if the topic ID in the value differs from `topicID`. This happens if a tool has copied the
+    /// configs of a restored topic to another topic.
     public init?(parsing text: String, of topicID: TopicID) {
         let fields = text.split(separator: ":")
         guard fields.count == 3, fields[0] == topicID.description, let epoch = Int32(fields[1])
@@ -50,12 +51,12 @@ public struct RestoreBoundary: Hashable, Sendable {
         segment.lastEpoch < firstEpoch
     }
 
-    /// Returns true if the restored cluster must not add `segment` to its remote log metadata. A segment that the
-    /// source cluster has uploaded is excluded in two cases:
+    /// Returns true if a cluster that was restored from a backup must leave `segment` out of its remote log metadata.
+    /// This applies only to segments that the original cluster uploaded, in two cases:
     ///
     /// - The segment has records after the restore point.
-    /// - The segment overlaps the replica's local log. If the segment were added, the replica would delete its local
-    ///   copy of the records, and would rely on an object that the source cluster can delete.
+    /// - The segment overlaps the replica's local log. Adding the segment would let the replica delete its local copy
+    ///   of the records. That is unsafe, because the original cluster can still delete the remote segment.
     ///
     /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log.
     public func excludes(

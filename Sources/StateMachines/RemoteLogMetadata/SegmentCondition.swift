@@ -18,9 +18,11 @@ public enum SegmentCondition: Int8, Sendable {
     /// offsets and leader epochs (docs/design/tiered-storage.md).
     case otherRecords
 
-    /// The reserved segment ID of the remote log metadata events that record a segment's condition, such as a missing
-    /// object. No real segment has this ID, so Apache Kafka ignores these events. The custom metadata of each event
-    /// contains the ID and the condition of the affected segment.
+    /// A placeholder segment ID that no real segment has.
+    ///
+    /// Martlet records a segment's condition, such as a missing object, in a remote log metadata event. The event uses
+    /// this placeholder ID, so that Apache Kafka ignores the event. The real segment ID and the condition are in the
+    /// event's custom metadata.
     static let eventID = UUID(high: .max, low: .max - 1)
     private static let encodedSize = 17
 

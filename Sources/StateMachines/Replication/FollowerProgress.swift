@@ -15,8 +15,8 @@ struct FollowerProgress: Equatable, Sendable {
     var logStart = Offset.none
     /// The progress of a follower that copies the whole log from its start, or nil if no such copy is in progress.
     var copy: LogCopy?
-    /// The follower's progress in reading this leader's log to rebuild its own log (`LogReplacement`), or nil if the
-    /// follower is not rebuilding its log.
+    /// The follower's progress in replacing its existing log with a fresh copy of the leader's log (`LogReplacement`).
+    /// The value is nil if no such replacement is in progress.
     var replacement: LogCopy?
     var timer = AcknowledgementTimer()
 

@@ -45,17 +45,16 @@ public struct FollowerReplica: Sendable {
         logEnd = end
     }
 
-    /// Records that fetched batches have arrived, and returns whether the follower can safely accept batches that the
-    /// leader has already compacted.
+    /// Updates the follower's progress after a fetch, and returns whether the follower can safely append compacted
+    /// batches.
     ///
-    /// Such batches are safe if the follower started with an empty log and has fetched without a long pause ever since.
-    /// During a long pause, the leader may remove tombstones or transaction markers before the follower has fetched
-    /// them.
+    /// Compaction on the leader can remove tombstones and transaction markers that the follower still needs. The
+    /// follower is safe from this risk if it started with an empty log and has fetched without a long pause ever since.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`, which determines how long a pause can safely
     ///   last.
-    /// - Returns: True if compacted batches are safe. Otherwise, the follower must rebuild its log when it receives
-    ///   such batches (`LogRebuild`, decision 0350).
+    /// - Returns: True if compacted batches are safe. If the result is false and compacted batches arrive, the follower
+    ///   must copy the leader's whole log again (`LogRebuild`, decision 0350).
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)
         -> Bool
     {
@@ -69,14 +68,15 @@ public struct FollowerReplica: Sendable {
         return copy != nil
     }
 
-    /// Marks the follower's initial copy of the leader's log as complete if both of these conditions hold:
+    /// Ends the initial copy, in which a follower with an empty log catches up with the leader. The copy ends only if
+    /// both of these conditions hold:
     ///
     /// - The follower has reached the leader's high watermark.
     /// - The follower has a record of the current leader epoch.
     ///
-    /// The first condition alone is not enough. After a leader restarts, its high watermark can be lower than the
-    /// offset up to which it has already compacted its log. A record of the current epoch proves that the follower has
-    /// copied the log beyond the point of the restart.
+    /// The copy must cover everything that the leader has compacted. The first condition does not ensure this, because
+    /// a restarted leader's high watermark can be below the end of the compacted range. The second condition proves
+    /// that the follower has copied all records from before the restart.
     ///
     /// The leader checks the same conditions at the next fetch.
     public mutating func endCopyIfComplete(leaderHighWatermark: Offset, lastEpoch: LeaderEpoch?) {

@@ -47,8 +47,8 @@ public struct LeaderReplica: Sendable {
     public private(set) var ownAcknowledgedEnd: Offset
     private var followers: [FollowerProgress]
     private var ownTimer = AcknowledgementTimer()
-    /// The end of the backoff between two attempts to transfer the leadership to another replica. A leader makes such
-    /// an attempt if its own disk is slow.
+    /// The earliest time at which this leader may try again to transfer its leadership to another replica. A leader
+    /// attempts such a transfer if its own disk is slow.
     private var nextSlowHandOver = Instant.zero
     /// The topic's minimum ISR size (`min.insync.replicas`).
     public private(set) var minInSync: Int
@@ -214,9 +214,11 @@ public struct LeaderReplica: Sendable {
 
     /// Returns true if a follower whose disk is full is allowed to join the ISR.
     ///
-    /// If the ISR has at least `min.insync.replicas` members, the follower must have reached the leader's log end
-    /// offset. In addition, `receivesWrites` must be false, because the follower would fail to store the next write and
-    /// would drop out of the ISR again.
+    /// If the ISR has at least `min.insync.replicas` members, both of these conditions must hold:
+    ///
+    /// - The follower has reached the leader's log end offset.
+    /// - `receivesWrites` is false. Otherwise, the follower would fail to store the next write and would leave the ISR
+    ///   again.
     ///
     /// If the ISR has fewer members, either of these conditions is enough:
     ///
@@ -224,7 +226,8 @@ public struct LeaderReplica: Sendable {
     /// - The high watermark is still below the start of this leader epoch. The leader needs another ISR member in order
     ///   to advance the high watermark.
     ///
-    /// - Parameter receivesWrites: True if the partition accepts writes even on a full disk, as the internal topics do.
+    /// - Parameter receivesWrites: True if the leader accepts writes to the partition even when its own disk is full,
+    ///   as it does for the internal topics.
     public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
         guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
         return offset >= logEnd || !isHighWatermarkCurrent
@@ -270,8 +273,8 @@ public struct LeaderReplica: Sendable {
     /// request. This backoff keeps the leader from retrying constantly.
     static let slowHandOverBackoff = Duration.seconds(10)
 
-    /// True if a replica has unacknowledged records, or a latency that `takeLatencies` has not returned yet. While
-    /// this value is false, `takeLatencies` returns an empty list.
+    /// True if the leader is measuring a replica's acknowledgement latency, or if a finished measurement is ready for
+    /// `takeLatencies`. While this value is false, `takeLatencies` returns an empty list.
     public var isMeasuringLatencies: Bool {
         !ownTimer.isIdle || followers.contains { !$0.timer.isIdle }
     }

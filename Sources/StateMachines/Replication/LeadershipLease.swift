@@ -79,12 +79,15 @@ public struct LeadershipLease: Hashable, Sendable {
     private var latency = Duration.zero
     /// The maximum time to wait for the heartbeat response that renews an expired lease.
     public static let renewalWaitMax = Duration.seconds(30)
-    /// The time at which client requests stop waiting for a new active controller to renew this broker's lease. The
-    /// lease is the period in which the broker can assume that it still leads its partitions. The value is nil if the
-    /// broker has seen no sign that the active controller is changing.
+    /// The time until which client requests wait for a new active controller to renew this broker's lease. The value is
+    /// nil if the broker has detected no change of the active controller.
+    ///
+    /// The lease is the period in which the broker can assume that it still leads its partitions. Requests wait only if
+    /// the lease has expired.
     public private(set) var handoverDeadline: Instant?
-    /// The maximum time for which client requests wait for the leadership lease during one change of the active
-    /// controller.
+    /// The maximum time for which client requests wait during a controller failover. A broker needs a lease from the
+    /// controller to act as a partition leader. If the lease expires during the failover, the requests wait for the new
+    /// controller to renew the lease.
     public static let handoverWaitMax = Duration.seconds(10)
 
     public init(_ timeouts: Timeouts) { self.timeouts = timeouts }
@@ -123,12 +126,12 @@ public struct LeadershipLease: Hashable, Sendable {
         shorten(to: granted)
     }
 
-    /// Records that the active controller seems to be changing. Call this method when the broker discovers a new
+    /// Records that a controller failover seems to be in progress. Call this method when the broker discovers a new
     /// controller, or when the previous controller rejects a heartbeat or a connection.
     ///
-    /// Each of these events is a response from another node, so this broker is not cut off from the network. The broker
-    /// therefore lets client requests wait for its leadership lease to be renewed, at most until `handoverDeadline`.
-    /// This method does not extend the lease.
+    /// The broker needs a lease from the controller to act as a partition leader. The events above show that the broker
+    /// can still reach other nodes, so the new controller may soon renew the lease. Client requests may therefore wait
+    /// for the renewal until `handoverDeadline`. This method does not extend the lease.
     public mutating func handoverObserved(at now: Instant) {
         handoverDeadline = handoverDeadline ?? now + Self.handoverWaitMax
     }

@@ -10,8 +10,10 @@ internal import Model
 /// either fills its current log, if that is empty, or builds a new log (`LogReplacement`). As long as the copy makes
 /// progress, the leader retains its tombstones and markers.
 struct LogCopy: Equatable, Sendable {
-    /// The minimum time that a leader waits for a follower that has stopped making progress in copying the whole log.
-    /// While the leader waits, its compaction removes no tombstones.
+    /// The minimum timeout for a stalled copy of the log.
+    ///
+    /// While a follower copies the whole log, the leader's compaction keeps all tombstones. The leader stops keeping
+    /// them once the follower has made no progress for this long, or for `delete.retention.ms` if that is longer.
     private static let pauseMin = Duration.seconds(600)
 
     private var end: Offset
@@ -30,20 +32,20 @@ struct LogCopy: Equatable, Sendable {
         (end, advancedAt) = (offset, now)
     }
 
-    /// Returns true if the leader must keep its tombstones and transaction markers for a follower that is fetching the
-    /// whole log from the start. The leader must keep them as long as that follower has made progress recently.
+    /// Returns true if the follower has made progress recently in copying the leader's whole log. While the result is
+    /// true, the leader must keep its tombstones and transaction markers, so that the follower does not miss them.
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     func isAwaited(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention)
     }
 
-    /// Returns true if the follower can assume that the leader has removed no tombstones or transaction markers while
-    /// the follower was copying the log.
+    /// Returns true if the follower has made progress recently enough to continue copying the leader's log.
     ///
-    /// The leader keeps the tombstones and markers until the follower has made no progress for a timeout (see
-    /// `isAwaited`). The follower measures the same timeout, but its timer starts slightly later than the leader's
-    /// timer. As a safety margin, this method allows only half of the timeout.
+    /// During the copy, the leader postpones the removal of tombstones and transaction markers. If the follower stalls
+    /// for longer than a timeout (see `isAwaited`), the leader resumes the removal, and the follower could miss these
+    /// records. This method allows only half of that timeout, because the follower's timer starts slightly later than
+    /// the leader's timer.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

@@ -1,43 +1,49 @@
 public import Model
 
 /// The state machine of a follower that must replace its log with a copy of the leader's log (decisions 0350 and 0507).
-/// It decides when the follower starts to build the new log (`LogReplacement`), and how long the follower stays out of
-/// the ISR in the meantime. Its state is valid for one leader epoch.
+/// It decides when the copy starts, and how long the follower stays out of the ISR in the meantime. Its state is valid
+/// for one leader epoch.
 ///
-/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. To stay out of the
-/// ISR, the follower delays such a fetch. This technique also works with an Apache Kafka leader.
+/// The follower stays out of the ISR by pausing its regular fetches at the high watermark. This works with Apache Kafka
+/// leaders too, because a leader adds a follower to the ISR only after a fetch at or above the high watermark.
 ///
-/// If the follower's records are damaged or might differ from the leader's records, the delay can last for the whole
-/// rebuild. Otherwise, these rules apply:
-/// - The follower delays a fetch only if it knows that it is outside the ISR, and the ISR has enough other replicas.
-/// - The delay lasts at most `isrDelayMax`.
-/// - If the leader commits a record that the follower lacks, the delay ends within `unreplicatedTimeMax`.
+/// If the follower's records are damaged or might differ from the leader's records, the pause can last until the log is
+/// replaced. In all other cases, the pause is limited:
+///
+/// - The follower pauses only if it is certainly outside the ISR, and the ISR has enough other replicas.
+/// - The pause lasts at most `isrDelayMax`.
+/// - If the leader commits a record that the follower lacks, the pause ends within `unreplicatedTimeMax`.
 public struct LogRebuild: Sendable {
-    /// The longest time for which a follower delays its fetches in order to stay out of the ISR while it rebuilds its
-    /// log from the leader's log. After this time, the follower lets the leader add it to the ISR. The limit does not
-    /// apply if the follower's records are damaged or might differ from the leader's records.
-    public static let isrDelayMax = Duration.seconds(10)
-    /// During a rebuild of its log, a follower pauses its fetches to stay out of the ISR. If the leader commits a new
-    /// record during the pause, the follower resumes fetching within this time. The limit does not apply if the
-    /// follower's records are damaged or might differ from the leader's records.
+    /// The longest time for which a follower deliberately stays out of the ISR.
     ///
-    /// The value equals the default `replica.fetch.backoff.ms` of Apache Kafka.
+    /// While a follower replaces its log with a new copy from the leader, it delays its regular fetches, so that the
+    /// leader does not add it to the ISR. The delay may exceed this limit only if the follower's records are damaged or
+    /// might differ from the leader's records.
+    public static let isrDelayMax = Duration.seconds(10)
+    /// The longest time for which a follower keeps its fetches paused after the leader has committed a new record. The
+    /// value equals Apache Kafka's default `replica.fetch.backoff.ms`.
+    ///
+    /// A follower pauses its regular fetches to stay out of the ISR while it replaces its log with a new copy from the
+    /// leader. The pause may exceed this limit if the follower's records are damaged or might differ from the leader's
+    /// records.
     static let unreplicatedTimeMax = Duration.seconds(1)
-    /// If the rebuild of a follower's log cannot start for this long, the follower reports the delay (`Obstacle.busy`).
-    /// For example, a rebuild must wait while too many other logs are being rebuilt. During this wait, a follower
-    /// outside the ISR can be kept from rejoining the ISR (see `admitFetch`).
+    /// How long a log rebuild may stay queued before the follower reports `Obstacle.busy`. A rebuild replaces the
+    /// follower's log with a new copy from the leader.
+    ///
+    /// A rebuild is queued if, for example, too many other logs are being rebuilt. In the meantime, the follower may
+    /// pause its fetches to stay out of the ISR (see `admitFetch`).
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
-    /// The maximum backoff between two attempts of a follower to rebuild its log from the leader's log.
+    /// The maximum backoff before a follower tries again to rebuild its log from the leader's log.
     ///
-    /// The leader removes no tombstones during a rebuild, so that the follower misses no deleted key. After a failed
-    /// attempt, the leader resumes removing tombstones only after a timeout. This backoff is longer than that timeout,
-    /// so that a follower that keeps failing cannot block the removal forever.
+    /// Each attempt makes the leader pause the removal of tombstones, so that the follower receives every deletion. If
+    /// the attempt fails, the pause lasts until a timeout expires. This backoff is longer than that timeout. Otherwise,
+    /// a follower that keeps failing could block the removal of tombstones forever.
     static let backoffMax = Duration.seconds(1_800)
 
     /// The reason why the follower is not rebuilding its log at present.
     public enum Obstacle: Equatable, Sendable {
-        /// The log directory has no space for the new log beside the current log.
+        /// The log directory lacks the space to hold both the follower's current log and the rebuilt log.
         case noSpace
         /// The rebuild of the log could not start within `queueTimeMax`. Either the log is being moved to another log
         /// directory, too many other logs are being rebuilt, or the broker lacks file descriptors.
@@ -50,7 +56,7 @@ public struct LogRebuild: Sendable {
     /// the follower fetches, so the pause gives the follower time to rebuild its log first.
     private struct Delay {
         let start: Instant
-        /// The follower's log end offset at the start of this delay.
+        /// The follower's log end offset at the time when the follower paused its Fetch requests.
         let logEnd: Offset
         /// The last time at which the leader reported a high watermark at or below the follower's `logEnd`. At that
         /// time, the follower had all committed records.
@@ -59,25 +65,25 @@ public struct LogRebuild: Sendable {
         var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
     }
 
-    /// The current attempt to build the new log, or nil if no attempt is running.
+    /// The current attempt to rebuild the follower's log, or nil if no attempt is running.
     public var replacement: LogReplacement?
     public private(set) var obstacle: Obstacle?
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
     private var isOutsideISR: Bool
-    /// The time-limited pause in the follower's fetches, or nil if no such pause has begun. The pause keeps the
-    /// follower out of the ISR, so that the follower has time to rebuild its log first.
+    /// The temporary pause in the follower's regular fetches, or nil if no pause has begun. The pause keeps the
+    /// follower out of the ISR while the follower replaces its log with a new copy from the leader.
     private var delay: Delay?
-    /// The time since which the next attempt to rebuild the log has been waiting to start, or nil if no attempt is
-    /// waiting.
+    /// The time at which the follower queued its next attempt to replace its log with a new copy from the leader. The
+    /// value is nil if no attempt is queued.
     private var queuedSince: Instant?
     private var failures = 0
     private var retryAt = Instant.zero
 
-    /// Creates the state of a follower that must rebuild its log.
+    /// Creates the state of a follower that must replace its log with a new copy from the leader.
     ///
-    /// - Parameter isOutsideISR: True if the follower is not in the ISR and has sent no fetch request in the current
-    ///   leader epoch. If the follower had sent a fetch request, the leader could be about to add the follower to the
+    /// - Parameter isOutsideISR: True if the follower is certainly outside the ISR. Pass false if the follower has
+    ///   already fetched in the current leader epoch, because that fetch could make the leader add the follower to the
     ///   ISR.
     public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
 
@@ -119,17 +125,17 @@ public struct LogRebuild: Sendable {
         }
     }
 
-    /// Returns true if a follower that must rebuild its log is allowed to fetch from `logEnd` now. If the result is
-    /// true, the caller must send that fetch.
+    /// Returns true if the follower may fetch from `logEnd` now. The caller must then send that fetch.
     ///
-    /// A fetch below the leader's high watermark is always allowed. Any other fetch makes the leader add the follower
-    /// to the ISR. This method delays such a fetch, so that the follower can rebuild its log before it joins the ISR.
-    /// There is no delay if a rebuild is impossible (`obstacle` is set).
+    /// The follower should rebuild its log (replace it with a copy of the leader's log) before it joins the ISR. A
+    /// fetch at or above the high watermark would make the leader add the follower to the ISR, so this method can delay
+    /// such a fetch. It delays no fetch while a rebuild is impossible (`obstacle` is set).
     ///
-    /// - Parameter isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the
-    ///   leader is the only member of the ISR. In that case, the fetch is delayed only if `lacksRecords` is true.
+    /// - Parameter isNeededInISR: True if the ISR is too small to accept writes, or contains only the leader. The
+    ///   follower then normally fetches without delay.
     /// - Parameter lacksRecords: True if the follower is outside the ISR, and its records are damaged or might differ
-    ///   from the leader's records. In that case, the delay lasts until the rebuild is complete.
+    ///   from the leader's records. The delay then lasts until the rebuild is complete, even if `isNeededInISR` is
+    ///   true.
     public mutating func admitFetch(
         from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
     ) -> Bool {
@@ -146,8 +152,10 @@ public struct LogRebuild: Sendable {
 
     // MARK: Attempts
 
-    /// Returns true if an attempt to rebuild the log should start now. The follower's current log must first catch up
-    /// with the leader, so that the fetches for the current log and for the new log do not compete for bandwidth.
+    /// Returns true if the follower should now start to rebuild its log by copying the leader's log.
+    ///
+    /// The follower first catches up with the leader through normal replication. Otherwise the rebuild would compete
+    /// with normal replication for bandwidth.
     public func isAttemptDue(logEnd: Offset, now: Instant) -> Bool {
         replacement == nil && now >= retryAt && logEnd >= leaderHighWatermark ?? .zero
     }
@@ -156,9 +164,11 @@ public struct LogRebuild: Sendable {
     /// any longer.
     public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
 
-    /// Records that the rebuild of the log is due but cannot start yet. The first call starts the waiting time.
+    /// Records that the follower is waiting to rebuild its log from the leader's log, for example because too many
+    /// other rebuilds are running.
     ///
-    /// - Returns: `.busy` if the rebuild has been waiting for at least `queueTimeMax`, and nil otherwise.
+    /// - Returns: `.busy` if the wait has lasted for at least `queueTimeMax`, and nil otherwise. The wait is measured
+    ///   from the first call of this method.
     public mutating func attemptQueued(now: Instant) -> Obstacle? {
         let start = queuedSince ?? now
         queuedSince = start

@@ -21,13 +21,14 @@ public struct LogReplacement: Equatable, Sendable {
         /// The caller must read the leader's batches from this offset. Afterwards, the caller must call `copied` if the
         /// read has succeeded, or `readFailed` otherwise.
         case read(from: Offset)
-        /// Wait until the follower has replicated more records from the leader into the log that is being replaced.
+        /// Wait until normal replication has appended more records to the follower's current log.
         case waitForLog
-        /// Notify the leader that the follower has finished copying the leader's batches into the new log. During the
-        /// copy, the leader's compaction has kept expired tombstones. The notification allows it to remove them.
+        /// Notify the leader that the follower has finished copying the leader's log. The leader retains expired
+        /// tombstones while the copy is in progress. After this notification, the leader's compaction can remove these
+        /// tombstones.
         case releaseLeader
-        /// Copy the remaining records from the follower's current log to the new log, sync the new log, and swap the
-        /// two logs.
+        /// Finish building the follower's replacement log. The caller must copy the remaining records from the current
+        /// log to the replacement log, sync the replacement log, and swap the two logs.
         case finish
         /// Discard the replacement log that the follower is building. The copy from the leader has been paused for too
         /// long. During the pause, the leader's compaction may have removed tombstones that the follower had not copied
@@ -53,10 +54,11 @@ public struct LogReplacement: Equatable, Sendable {
     /// The follower has copied all of the leader's batches below this offset into the new log, which will replace the
     /// follower's current log.
     private var copiedEnd = Offset.zero
-    /// The highest high watermark that the leader has reported while the follower was copying the leader's records.
+    /// The offset that the follower's current log must reach before the replacement log can be completed.
     ///
-    /// The follower fills the new log in two steps: it takes the older records from the leader, and then the newer
-    /// records from its own current log. The second step waits until the current log has reached this offset.
+    /// The follower builds the replacement log in two steps. It first fetches the older records from the leader, and
+    /// then copies the newer records from its current log. This value is the highest high watermark that the leader has
+    /// reported during the first step.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
@@ -104,15 +106,15 @@ public struct LogReplacement: Equatable, Sendable {
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
         copiedEnd = max(copiedEnd, min(end, leaderSectionEnd))
         requiredLogEnd = max(requiredLogEnd, highWatermark)
-        // After a long pause in the copying, the leader may have removed tombstones that the follower has not copied
-        // yet, so the copy must be abandoned. In that case, leave `progress` unchanged, so that `nextStep` detects the
-        // pause too and returns `.abandon`.
+        // Do not update `progress` if the copying was paused for too long. `nextStep` then detects the same pause and
+        // abandons the copy. Continuing would be unsafe, because the leader may have removed tombstones during the
+        // pause, before the follower could copy them.
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return }
         progress.advanced(to: copiedEnd, now: now)
     }
 
-    /// Records that a read from the leader has failed. Before the follower reads again, it must check again with the
-    /// leader whether the follower's current log has diverged.
+    /// Records that a read from the leader has failed. Before the next read, the follower must repeat the check that
+    /// its log has not diverged from the leader's log.
     public mutating func readFailed() {
         if phase == .reading { phase = .comparing }
     }

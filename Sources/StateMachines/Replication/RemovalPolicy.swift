@@ -1,7 +1,7 @@
 public import Model
 
-/// A partition's leader and its leader epoch. A follower uses this value to identify the leader whose response
-/// justifies a removal of records.
+/// A partition's leader and its leader epoch. When a leader's response makes a follower remove records, this value
+/// identifies the leader that sent the response.
 public struct PartitionLeadership: Hashable, Sendable {
     public let leader: BrokerID
     public let epoch: LeaderEpoch
@@ -30,8 +30,8 @@ public enum RemovalReason: Equatable, Sendable {
     /// `end`, beyond this replica's log. The replica therefore discards its local log, and starts an empty log at
     /// `end`.
     case behindRemoteLog(end: Offset, mayBeCommitted: Bool)
-    /// The committed metadata of a cluster mirror requires the log to be truncated at this offset, for example in a
-    /// failover.
+    /// The topic is mirrored from another cluster, and its log must be truncated at this offset, for example in a
+    /// failover. The offset comes from the committed cluster metadata.
     case mirrorCut(Offset)
     /// The leader deletes the records below this offset by advancing its log start offset. The offset comes from a
     /// DeleteRecords request, or is the log start offset that a former leader had already set.
@@ -39,8 +39,9 @@ public enum RemovalReason: Equatable, Sendable {
     /// The records have exceeded the topic's retention, or the source cluster of a mirrored topic has deleted the
     /// records.
     case retention
-    /// Tiered storage was disabled for the topic. Either the topic has no remote segments, or its config permits the
-    /// deletion of these segments (KIP-950).
+    /// Tiered storage was disabled for the topic, and the log start offset advances to the first local record. This
+    /// removal is allowed only if the partition has no remote segments, or if the topic's config permits deleting the
+    /// remote segments (KIP-950).
     case tieringEnded
     /// The records below this offset are in verified remote segments, so their local copies may be deleted.
     case uploaded(below: Offset)
@@ -54,28 +55,31 @@ public enum RemovalReason: Equatable, Sendable {
     case rebuilt(PartitionLeadership, end: Offset)
     /// The committed metadata shows that the topic was deleted, or that the replica was reassigned to another broker.
     case unassigned
-    /// The metadata does not assign the log to this broker, but no metadata record shows that the replica was removed.
+    /// The broker has a log for a partition that is not assigned to this broker. The cause is unknown: no metadata
+    /// record shows that the topic was deleted or that the replica was reassigned.
     case stray
     /// A corrupt field in a batch header is being repaired. The batch keeps its records. The corruption was detected
     /// because the field contradicts the neighboring batches, the metadata, or the log's manifest file.
     case headerRepair
-    /// Log recovery has found invalid bytes that can result from a write which a power loss interrupted. There is no
-    /// evidence that these bytes were ever durable.
+    /// Log recovery has found invalid bytes, and there is no evidence that these bytes were ever durable. A power loss
+    /// may have interrupted the write.
     case tornWrite(hasValidBatches: Bool)
-    /// Recovery has found corrupt bytes, or has found that the log lacks records that may have been durable.
+    /// Log recovery has found corrupt bytes or missing records. The missing records may already have been synced to
+    /// disk before they were lost.
     case corruption
-    /// Recovery has found segments below the log's start, whose deletion a crash has interrupted.
+    /// Log recovery has found segments below the start of the log. The broker was deleting these segments when it
+    /// crashed.
     case interruptedDeletion(below: Offset)
-    /// A follower has replaced this log with a new copy of the leader's log. The broker then began to move the replaced
-    /// log to the directory in which it keeps removed records, but crashed before the move was complete.
+    /// This log is an obsolete copy that a crash has left behind. The follower had already replaced it with a new copy
+    /// from the leader. The broker crashed while it was moving the obsolete copy to the directory for removed records.
     case interruptedRebuild
     /// The log on disk has no topic ID, so the broker cannot determine which topic the log belongs to.
     case missingTopicID
     /// An operator has run an offline command to accept that the records are lost.
     case acceptedLoss
 
-    /// The leader and the leader epoch whose response justifies the removal, or nil if the reason does not come from a
-    /// leader's response.
+    /// If the records are removed because of a response from the partition's leader, the value is that leader and its
+    /// leader epoch. For all other reasons, the value is nil.
     public var leadership: PartitionLeadership? {
         switch self {
         case .diverged(let leadership, _), .outsideLeaderLog(let leadership, _),
@@ -90,7 +94,8 @@ public enum RemovalReason: Equatable, Sendable {
     }
 }
 
-/// A decision of the `RemovalPolicy`, which a broker logs and an offline command prints.
+/// The decision of the `RemovalPolicy` about a request to remove records from a log. A broker logs each decision. A
+/// command-line tool that works directly on the log files prints the decision instead.
 public struct DecidedRemoval: Equatable, Sendable {
     public let partition: TopicPartition
     /// The offsets of the records, or nil if the offsets are unknown.
@@ -104,8 +109,8 @@ public struct DecidedRemoval: Equatable, Sendable {
 public struct RemovalPolicy: Sendable {
     public enum Decision: Equatable, Sendable {
         case delete
-        /// The records are removed from the log, but must be kept on disk in the set-aside store, from which an
-        /// operator can export them.
+        /// The records may be removed from the log, but a copy must be kept elsewhere on disk (in the set-aside store).
+        /// An operator can export that copy later.
         case setAside
         /// The records must stay for now. Deletions are suspended after a recovery of the metadata quorum, until an
         /// operator confirms that recovery (docs/design/quorum.md).
@@ -139,9 +144,9 @@ public struct RemovalPolicy: Sendable {
         self.isSetAsideEnabled = isSetAsideEnabled
     }
 
-    /// Decides what happens to the records at `offsets`, given the reason for their removal. The records are deleted,
-    /// moved to the set-aside store for an operator to export, or left in the log. Call this method before the log
-    /// changes.
+    /// Decides how to handle a request to remove the records at `offsets` from a log. Depending on `reason`, the
+    /// records are deleted, saved outside the log so that an operator can export them, or left in the log. Call this
+    /// method before changing the log.
     ///
     /// - Parameters:
     ///   - offsets: The offsets of the records, or nil if the offsets are unknown.
@@ -159,13 +164,11 @@ public struct RemovalPolicy: Sendable {
         return decision
     }
 
-    /// Decides whether to keep a copy of the records that log recovery or an offline command is about to remove from a
-    /// log. These callers have no access to the partition's leader or to the cluster metadata, so the decision uses
-    /// neither.
+    /// Decides whether to keep a copy of records before they are removed from a log. This method is for log recovery
+    /// and offline commands, which have no access to the partition's leader or to the cluster metadata.
     ///
-    /// Such a caller cannot continue without removing the records, so it cannot handle a rejection. If this policy
-    /// rejects the removal for the given `reason`, the caller has a bug, and the process crashes before the log
-    /// changes.
+    /// These callers cannot continue if the removal is rejected. If `reason` does not justify the removal, this method
+    /// therefore stops the process with a precondition failure.
     ///
     /// - Returns: True if the records must be kept on disk outside the log, and false if they may be deleted.
     @discardableResult
@@ -188,12 +191,11 @@ public struct RemovalPolicy: Sendable {
         switch reason {
         case .diverged(_, let mayBeCommitted), .outsideLeaderLog(_, let mayBeCommitted),
             .behindRemoteLog(_, let mayBeCommitted):
-            // Keep a copy of the removed records on disk (`.setAside`) if such copies are enabled and the records may
-            // be committed.
+            // Keep a copy of the removed records on disk (`.setAside`) in either of these cases:
             //
-            // Always keep a copy while `isDeletionHeld` is true, which means that an operator has not yet confirmed a
-            // recovery of the metadata quorum. The ISR may be outdated during that time, so even records that seem
-            // uncommitted may be committed.
+            // - Such copies are enabled, and the records may be committed.
+            // - The metadata quorum was recovered, and an operator has not confirmed the result yet (`isDeletionHeld`).
+            //   The recovered ISR may be outdated, so the broker cannot determine which records are committed.
             return isDeletionHeld || isSetAsideEnabled && mayBeCommitted ? .setAside : .delete
         case .mirrorCut, .rebuilt:
             // The records that the replica removes here may be committed records that no other replica has, so keep a
@@ -214,8 +216,8 @@ public struct RemovalPolicy: Sendable {
         }
     }
 
-    /// Returns the offset below which records may be removed from the log for `reason`. Returns nil if the reason sets
-    /// no such limit.
+    /// Returns the upper offset limit for a removal of records with the given `reason`. For example, retention may
+    /// remove only records below the high watermark. Returns nil if there is no limit.
     private func endOfEvidence(for reason: RemovalReason) -> Offset? {
         switch reason {
         case .leaderLogStart(_, let end), .behindRemoteLog(let end, _), .moved(let end),

@@ -9,12 +9,12 @@
 /// Invariant: the log is never truncated and swapped at the same time. A truncation takes priority until the swap has
 /// begun.
 public struct ReplicaLifecycle: Equatable, Sendable {
-    /// The origin of the records of a new log that will replace the replica's current log.
+    /// Where a replica gets the records when it builds a replacement for its current log.
     public enum Source: Hashable, Sendable {
         /// The new log is a copy of the replica's current log. A move between log directories uses this source.
         case ownLog
-        /// The first part of the new log is fetched from the leader, and the rest is copied from the replica's current
-        /// log. A follower uses this source to rebuild a log that has outdated or damaged records.
+        /// The replacement log gets its older records from the leader, and its newer records from the replica's current
+        /// log. A follower uses this case if its current log has outdated or damaged records.
         case leader
     }
 
@@ -24,10 +24,11 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     ///     serving, building ◀─▶ truncating
     public enum State: Equatable, Sendable {
         case serving
-        /// A new log is being written beside the current log. The current log still serves reads and accepts appends,
-        /// and the replica takes part in leader elections with the current log.
+        /// The replica is building a replacement for its current log. In the meantime, reads, appends and leader
+        /// elections still use the current log.
         case building(Source)
-        /// The new log is about to replace the current log. Appends wait for the final sync of the new log.
+        /// The replica has built a replacement for its current log, and is about to switch to it. Appends wait until
+        /// the replacement log has been synced.
         case swapping(Source)
         /// A truncation is in progress. The broker first saves the records to be truncated in the set-aside store, from
         /// which an operator can export them. During that time, the log is unchanged and the follower does not fetch.
@@ -38,7 +39,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     public init() {}
 
-    /// The origin of the records of the new log that is being built, or nil if no new log is being built.
+    /// While the replica builds a new log to replace its current log, this value specifies where the new log's records
+    /// come from. At other times, the value is nil.
     public var source: Source? {
         switch state {
         case .serving: nil
@@ -87,7 +89,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
         if case .swapping(let source) = state { state = .building(source) }
     }
 
-    /// Records that the new log has replaced the current log, or that the new log was discarded.
+    /// Records that the replica is no longer building a replacement for its log. Either the replacement has become the
+    /// current log, or it was discarded.
     public mutating func replacementEnded() {
         state = isTruncating ? .truncating(whileBuilding: nil) : .serving
     }

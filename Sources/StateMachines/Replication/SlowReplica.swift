@@ -25,7 +25,8 @@ public struct ReplicaLocation: Hashable, Comparable, Sendable {
 /// replicas of the same partitions.
 public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     public enum Cause: Hashable, Sendable {
-        /// The syncs of the log directory at `path` are slow. A lack of CPU time also prolongs the measured syncs.
+        /// Disk syncs take too long in the log directory at `path`. The disk is not necessarily at fault, because an
+        /// overloaded CPU also increases the measured sync times.
         case disk(path: String)
         /// The network link between the leader and the follower is presumed to be slow, because the follower has not
         /// reported slow syncs.

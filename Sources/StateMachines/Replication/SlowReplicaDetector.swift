@@ -43,11 +43,11 @@ public struct SlowReplicaDetector: Sendable {
     /// a normal interval, the score falls by 1. One abnormal interval thus cancels out three normal intervals, so the
     /// score grows if more than a quarter of the intervals are abnormal.
     private static let outlierScore = 3
-    /// The minimum score at which the detector treats a log directory's high latency as persistent.
+    /// The score that a log directory must reach before the detector marks it as slow. The same score is required to
+    /// extend the period for which a directory stays marked.
     ///
-    /// Each directory has a score, which rises after a measurement interval with abnormally high latency, and falls
-    /// after a normal interval. Only persistent high latency can make a directory count as slow, or extend the time for
-    /// which it counts as slow.
+    /// A directory's score rises after each measurement interval with abnormally high latency, and falls after each
+    /// normal interval. A single latency spike is not enough to reach this threshold.
     private static let persistentScore = 3 * outlierScore
     private static let scoreMax = 4 * outlierScore
 
@@ -67,17 +67,15 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
-    /// A follower's normal latency, which is the time that the follower takes to acknowledge records when it is
-    /// healthy.
+    /// The time that a follower normally takes to acknowledge records when it is healthy.
     ///
-    /// The baseline is the lowest latency measured so far. A single measurement can be too low if the follower
-    /// pipelines its Fetch requests. To ignore such outliers, the detector uses only the higher value of every two
-    /// consecutive measurements.
+    /// The baseline is the lowest latency that the follower has met in two consecutive measurements. A single
+    /// measurement is not enough, because pipelined Fetch requests can make one measurement misleadingly low.
     private struct Baseline {
         var latest: Duration
-        /// The follower's baseline latency, or nil until the second measurement. For example, the measurements 9, 2 and
-        /// 8 ms form the pairs (9, 2) and (2, 8). The higher values of these pairs are 9 and 8 ms, so the baseline is 8
-        /// ms.
+        /// The follower's baseline latency: the lowest limit that two consecutive measurements have both stayed within.
+        /// Requiring two measurements filters out a single unusually fast measurement. The value is nil until the
+        /// second measurement.
         var lowest: Duration?
     }
 
@@ -91,11 +89,9 @@ public struct SlowReplicaDetector: Sendable {
         var state = State.healthy
         var score = 0
         var holdTime = SlowReplicaDetector.holdTimeMin
-        /// The time at which the log directory last stopped counting as slow.
+        /// The time at which the log directory's state last changed from slow to healthy.
         var recoveredAt: Instant?
         /// The last time at which the follower that owns this log directory reported that the directory's disk is slow.
-        /// The follower's broker detects a slow disk by measuring the latency of other partitions, for which it is the
-        /// leader.
         var confirmedAt: Instant?
         var followsLeadership = false
         var cause = SlowReplica.Cause.link
@@ -121,9 +117,9 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
-    /// The baseline latency for each leader that another broker has reported as slow, keyed by the leader's broker ID.
-    /// The baseline is the latency that the reporting broker has measured for healthy replicas. The detector compares
-    /// the leader's latency with this baseline.
+    /// The reference latencies that other brokers have reported, keyed by the ID of the broker that they suspect of
+    /// being slow. A reference latency is the latency of healthy replicas. The detector compares the suspected broker's
+    /// latency with this reference.
     ///
     /// `current` has the reports of the current measurement interval, and `previous` has the reports of the interval
     /// before.
@@ -197,10 +193,10 @@ public struct SlowReplicaDetector: Sendable {
         histories[location]?.cause = .disk(path: path)
     }
 
-    /// Stores the latency that another broker has measured for healthy replicas. The other broker sends this latency
-    /// when it finds that this broker is a slow leader. The detector compares this broker's own latency with the stored
-    /// value, to decide for itself whether this broker is slow.
+    /// Stores a reference latency from another broker, which has reported this broker as a slow leader. The detector
+    /// verifies that report by comparing this broker's own latency with the reference.
     ///
+    /// - Parameter latency: The latency that the other broker has measured for healthy replicas.
     /// - Parameter leader: The ID of the leader that was reported as slow, which is always this broker.
     public mutating func referenceReported(_ latency: Duration, for leader: BrokerID) {
         references.current[leader] = latency

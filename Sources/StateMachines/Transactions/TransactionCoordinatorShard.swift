@@ -192,12 +192,11 @@ public struct TransactionCoordinatorShard: Sendable {
         }
     }
 
-    /// Aborts the ongoing transactions that include the deleted `topic` and that began no later than `deletedAt`. Also
-    /// fences their producers.
+    /// Aborts the ongoing transactions that include the deleted `topic`, and fences their producers. Transactions that
+    /// began after `deletedAt` are not affected.
     ///
-    /// An operator can restore a deleted topic. In the restored topic, the records of these transactions are aborted.
-    /// If such a transaction were allowed to commit, only its records in other topics would be committed
-    /// (docs/design/replication.md).
+    /// An operator may later restore the deleted topic. In the restored topic, these transactions count as aborted. To
+    /// stay atomic, the transactions must therefore be aborted in all other topics too (docs/design/replication.md).
     public func abortTransactions(
         writingTo topic: Identifier, deletedAt: Timestamp, time: Timestamp
     ) -> [TransactionEffect] {

@@ -118,8 +118,9 @@ package enum BackupCommand: Tool {
             verdict.print(to: output, isQuick: isQuick)
         }
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
-        // `chain` is the backup chain with the newest readable restore point. Exit with a failure if this chain or a
-        // later chain is damaged, because the unreadable objects may contain an even newer restore point.
+        // A backup chain is a full backup with its increments, and `chain` has the newest readable restore point. Exit
+        // with a failure if this chain or a later chain is damaged, because the damaged objects may contain an even
+        // newer restore point.
         return damagedChain < chain.number ? ExitCode.success : ExitCode.failure
     }
 
@@ -225,7 +226,7 @@ package enum BackupCommand: Tool {
         return damagedChains.isEmpty ? ExitCode.success : ExitCode.failure
     }
 
-    /// Reads and verifies all objects of one backup chain, and prints the result.
+    /// Reads and verifies all objects of one backup chain (a full backup with its increments), and prints the result.
     private static func verify(
         _ chain: ChainListing, of backup: BackupAccess, _ output: ToolOutput
     ) async throws(ToolFailure) -> ChainReport {

@@ -64,8 +64,8 @@ enum BackupRun {
         return ExitCode.success
     }
 
-    /// Throws if the cluster is unreachable, or if `--include` matches no topic. A one-time backup would otherwise
-    /// report success after a typing error.
+    /// Throws if the cluster is unreachable, or if `--include` matches no topic. Without this check, a one-time backup
+    /// with a mistyped `--include` pattern would copy no topic and still report success.
     private static func checkCluster(
         _ client: ClientConfiguration, _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) {

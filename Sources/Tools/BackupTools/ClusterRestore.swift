@@ -74,7 +74,8 @@ package struct ClusterRestore: Sendable {
         try await backup.requireAcceptance(of: verdict, arguments)
     }
 
-    /// The lines that state where the records of the tiered topics are after the restore.
+    /// The lines of output about tiered topics. They state whether the restore leaves the records of these topics in
+    /// the tiered storage bucket or writes the records to disk.
     private var tieringReport: [String] {
         if let attachment { return attachment.report }
         let names = source.point.tieredTopics.map { $0[0].log.partition.topic }
@@ -110,8 +111,8 @@ package struct ClusterRestore: Sendable {
 
     package var time: Timestamp { source.point.time }
 
-    /// Checks that the backup can be restored into the node's directories, and throws otherwise. Returns the prepared
-    /// restore of the node, and changes nothing on disk.
+    /// Returns a `NodeRestore` that is ready to run. Throws if the backup cannot be restored into the node's
+    /// directories. This method changes nothing on disk.
     @discardableResult
     func prepare(
         _ formatter: StorageFormatter, _ logDirectories: [String]

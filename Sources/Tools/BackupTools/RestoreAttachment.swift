@@ -19,18 +19,18 @@ struct RestoreAttachment: Sendable {
     /// The maximum size in bytes of a config value in the metadata log.
     private static let configBytesMax = Int(Int16.max)
 
-    /// The first leader epoch of each tiered topic in the new cluster.
+    /// For each tiered topic, the leader epoch with which its partitions start in the restored cluster.
     private(set) var firstEpochs: [Identifier: LeaderEpoch] = [:]
-    /// The point at which the local log of each restored partition starts: an offset, with the leader epochs and the
-    /// producer state at that offset. The records below that offset stay in the tiered storage bucket. A partition has
-    /// no entry if the restore writes all of its records to disk.
+    /// The local log start offset of each restored partition, with the leader epochs and the producer state at that
+    /// offset. The records below that offset stay in the tiered storage bucket. A partition that is restored entirely
+    /// to disk has no entry.
     private(set) var localStarts: [LogID: LogContinuation] = [:]
     /// The config records for the restored cluster. They impose two restrictions on that cluster:
     /// - It must not change the original cluster's tiered storage bucket.
     /// - It must not read remote records that were written after the restore point.
     private(set) var configs: [ConfigRecord] = []
-    /// The lines of output that tell the user which records the restored cluster will read from the tiered storage
-    /// bucket. The restore does not copy these records to disk.
+    /// The lines of output that list which records the restored cluster will read from the tiered storage bucket. The
+    /// restore does not copy these records to disk.
     private(set) var report: [String] = []
     private let bucket: Bucket
 
@@ -120,7 +120,7 @@ struct RestoreAttachment: Sendable {
     /// log start offset.
     private struct RemotePrefix {
         let size: Int64
-        /// The manifest of the last remote segment in this part of the log.
+        /// The manifest (the metadata object in the bucket) of the last remote segment in this range of the log.
         let manifest: SegmentManifest
         /// The offset, the leader epochs and the producer state at the end of the last remote segment.
         let state: LogContinuation

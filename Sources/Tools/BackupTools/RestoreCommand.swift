@@ -109,12 +109,12 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
-    /// Throws unless `--time` is the exact time of the restore point. Each node is restored separately, and by default
-    /// picks the newest restore point at that moment. An exact `--time` ensures that all nodes pick the same point.
+    /// Throws unless `--time` is the exact time of the restore point. Call this method if the user has passed
+    /// `--cluster-id`.
     ///
-    /// Call this method if the user has passed `--cluster-id`. Without that option, nodes that restore different points
-    /// get different cluster IDs, which reveals the mistake. With the option, the IDs always match, and the nodes would
-    /// notice the mistake only after they have started.
+    /// Each node is restored separately, so two nodes could pick different restore points. Normally, the cluster ID is
+    /// derived from the restore point, so such nodes cannot form a cluster. `--cluster-id` removes this protection. An
+    /// exact `--time` ensures instead that all nodes pick the same restore point.
     private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
         throws(ToolFailure)
     {

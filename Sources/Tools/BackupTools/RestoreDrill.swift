@@ -205,9 +205,9 @@ struct RestoreDrill {
 /// A comparison of a partition's records in the restored cluster with the records at the same offsets in the source
 /// cluster.
 ///
-/// The comparison includes aborted records, because the same record can be aborted in one cluster and committed in the
-/// other. The restore aborts every transaction that was open at the restore point, whereas the source cluster may have
-/// committed that transaction later.
+/// The restore aborts every transaction that was open at the restore point, but the source cluster may have committed
+/// that transaction later. Comparing only committed records would then report a false difference, so the comparison
+/// includes aborted records.
 private struct RecordComparison {
     private(set) var equalCount: Int64 = 0
     /// The first offset at which a record of the source cluster is missing or different in the restored log.

@@ -11,11 +11,11 @@ internal import ToolKit
 /// One topic that is restored into a running cluster. This type describes the topic's content in the restore point, and
 /// creates and configures the new topic.
 struct RestoredTopic {
-    /// The base value of the topic's `max.message.bytes` during a restore. It must be large enough for the topic's
-    /// largest record.
+    /// The base value of `max.message.bytes` while a topic is being restored. The topic's largest record must fit
+    /// within this limit.
     ///
-    /// The restore adds a number derived from `identity`, so that the config gets a distinctive value. After an
-    /// interruption, `--resume` recognizes the partly restored topic by this config value.
+    /// The config also serves as a marker: the restore adds a number that identifies this restore (see `identity`) to
+    /// the base value. After an interruption, `--resume` recognizes the partly restored topic by the resulting value.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
 
@@ -52,9 +52,11 @@ struct RestoredTopic {
 
     var groups: Set<Identifier> { Set(groupOffsets.values.flatMap(\.keys)) }
 
-    /// The extra records that the restore appends to the topic's first partition, after the records from the backup.
-    /// Only the schema registry's topic gets extra records. They keep the registry from reusing the schema IDs that
-    /// were assigned after the restore point.
+    /// The extra records that the restore appends to the first partition of the schema registry's topic. The list is
+    /// empty for other topics.
+    ///
+    /// The original registry may have assigned more schema IDs after the restore point. The extra records reserve these
+    /// IDs, so that the restored registry does not assign them again.
     var closingRecords: [Record] {
         guard name == SchemaIDs.topic else { return [] }
         return point.schemaIDReservations.enumerated().map { index, entry in
@@ -102,10 +104,11 @@ struct RestoredTopic {
                 + "interrupted restore has created it, pass --resume.")
     }
 
-    /// Creates the new topic, and returns true if the restored records can keep their original offsets. Keeping the
-    /// offsets needs the config `restore.producer.id`, which Apache Kafka rejects. Kafka before 3.6 also rejects the
-    /// configs that remove the limits on record timestamps. If the broker rejects a config, this method retries without
-    /// that config.
+    /// Creates the new topic, and returns true if the restored records can keep their original offsets.
+    ///
+    /// The method retries without the following configs if the broker rejects them:
+    /// - `restore.producer.id`, which is needed to keep the offsets. Apache Kafka does not support this config.
+    /// - The configs that remove the limits on record timestamps. Kafka supports these configs only since 3.6.
     func create(_ admin: Admin, replicationFactor: Int?) async throws(ToolFailure) -> Bool {
         let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
         let factor =
@@ -153,9 +156,10 @@ struct RestoredTopic {
         return producers[target] == String(producerID.rawValue)
     }
 
-    /// Completes the restore of the topic. Sets the log start offsets, and replaces the configs that the topic had
-    /// during the restore with the topic's original configs, except for the `retention.*` configs. After this call,
-    /// other producers can write to the topic.
+    /// Completes the restore of the topic, after which other producers can write to the topic.
+    ///
+    /// This method sets the log start offsets, and replaces the restore's temporary configs with the topic's original
+    /// configs. The original `retention.*` configs are not restored.
     func finish(_ admin: Admin, keepsOffsets: Bool) async throws(ToolFailure) {
         let starts = partitions.filter { keepsOffsets && $0.cut.offsets.lowerBound > .zero }.map {
             (

@@ -66,8 +66,8 @@ struct TopicRestore {
                 guard let filter = filters[chunk.log] else { return }
                 try await writer.add(filter.committedBatches(in: chunk), to: chunk.log)
             case .lost(let range):
-                // Stop if an object became damaged after the first pass over the backup, because the operator has not
-                // accepted that loss.
+                // `lost` holds the losses that the initial check of the backup found, and that the operator has
+                // accepted. Stop at any other loss, which means that a backup object has been damaged since that check.
                 if !lost.contains(where: { $0.log == range.log && $0.offsets == range.offsets }) {
                     throw TopicWriter.interruption(range.sentence)
                 }
@@ -189,8 +189,9 @@ struct TopicRestore {
 
     // MARK: Groups
 
-    /// Throws if a topic is restored under its original name and one of the topic's groups has members. These members
-    /// would read the topic while the topic is being filled, and the coordinator would reject the restored offsets.
+    /// Throws if a consumer group of a restored topic has active members. These consumers would read the partly
+    /// restored topic, and the group coordinator would reject the commit of the restored offsets. The check covers only
+    /// the topics that are restored under their original names.
     private func requireInactiveGroups(_ admin: Admin) async throws(ToolFailure) {
         let groups = Set(topics.filter { $0.target == $0.name }.flatMap(\.groups))
         guard !groups.isEmpty else { return }

@@ -14,17 +14,16 @@ struct TopicWriter {
         let partition: TopicPartition
         let keepsOffsets: Bool
         var rewriter: PartitionRewriter
-        /// The last record that the target partition contained when an interrupted restore was resumed. The writer
-        /// compares this record with the backup, to detect whether another producer has written to the topic.
+        /// The record that was last in the target partition when an interrupted restore was resumed. The restore
+        /// compares this record with the backup to detect whether another producer has written to the topic.
         ///
-        /// This property is nil after that comparison. It is always nil if the restore preserves the original offsets.
+        /// The value is nil after the comparison. It is always nil if the restore preserves the original offsets.
         var unchecked: ConsumerRecord?
     }
 
     private static let pendingBytesMax = 16 << 20
-    /// The estimated memory that a chunk uses in addition to its own records. A chunk is a sequence of one partition's
-    /// batches from the backup. It is a slice of a larger download buffer, so it prevents the rest of that buffer from
-    /// being freed.
+    /// The estimated memory overhead of one chunk, which is a sequence of batches from the backup of one partition. The
+    /// overhead arises because a chunk is a slice of a larger download buffer, and keeps that whole buffer in memory.
     private static let chunkOverheadBytes = 16 << 10
     /// The estimated memory overhead of one record beyond its key, value and headers.
     private static let recordOverheadBytes = 100
@@ -92,8 +91,8 @@ struct TopicWriter {
 
     /// Sends the remaining buffered records to the cluster.
     ///
-    /// - Throws: `ToolFailure` if this is a resumed restore and the last record of a target partition was not found in
-    ///   the backup, or if sending fails.
+    /// - Throws: `ToolFailure` if sending fails, or if a resumed restore finds unexpected data. A resumed restore
+    ///   expects the last existing record of each target partition to be in the backup.
     mutating func finish() async throws(ToolFailure) {
         let unchecked = targets.sorted { $0.key < $1.key }.compactMap(\.value.unchecked)
         if let written = unchecked.first { throw Self.difference(at: written) }

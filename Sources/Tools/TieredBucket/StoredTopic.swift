@@ -5,8 +5,8 @@ package import RemoteLogMetadata
 package import RemoteStorage
 package import ToolKit
 
-/// The segments that a bucket has for one topic ID, according to its listing and its manifests
-/// (docs/design/tiered-storage.md).
+/// The remote segments of one topic ID in a tiered storage bucket (docs/design/tiered-storage.md). The information
+/// comes from the bucket's object listing and from each segment's manifest.
 package struct StoredTopic {
     package struct Segment: Sendable {
         package let listed: ListedSegment
@@ -28,13 +28,17 @@ package struct StoredTopic {
     var unfinishedKeys: [String] = []
     /// The segments that have objects in the bucket but no manifest.
     var unfinished: [RemoteSegmentName] = []
-    /// One message for each segment that is marked as deleted and still has a manifest, but is damaged.
+    /// One message for each damaged segment that is marked as deleted. The list covers only segments whose manifest is
+    /// still in the bucket.
     package var damageOfDeletedSegments: [String] = []
 
     /// True if the bucket appears to have lost segment manifests, for example because the bucket was copied
-    /// incompletely. That is the case if a segment has no manifest and no intact segment contains the segment's start
-    /// offset. A single such segment at the end of a partition is ignored, because an interrupted upload also leaves a
-    /// segment without a manifest.
+    /// incompletely.
+    ///
+    /// An interrupted upload also leaves a segment without a manifest. A missing manifest therefore does not count as
+    /// lost in these cases:
+    /// - Another, intact segment already covers the start offset of the affected segment.
+    /// - The affected segment is the only segment after the partition's last intact segment.
     package var lacksManifests: Bool {
         let intact = Dictionary(grouping: segments, by: \.partition)
         return Dictionary(grouping: unfinished, by: \.partition).contains { partition, names in
@@ -103,7 +107,8 @@ package struct StoredTopic {
         }
     }
 
-    /// The lines of output that report damaged segments, conflicting segments, and objects without a manifest.
+    /// The lines of output that report the topic's problems in the bucket: damaged segments, conflicting segments, and
+    /// segment data that lacks its metadata object (manifest).
     package var findings: [String] {
         (damage + conflicts).map { "\(label): \($0)" }
             + unfinishedKeys.map {
@@ -130,7 +135,8 @@ extension Bucket {
         }
     }
 
-    /// Reads the manifests of `listed`, and returns the topics sorted by name and ID.
+    /// Reads the manifest of each remote segment in `listed`, and groups the segments by topic. Returns the topics
+    /// sorted by name and ID.
     package func readTopics(of listed: [ListedSegment]) async throws(ToolFailure) -> [StoredTopic] {
         var topics: [String: StoredTopic] = [:]
         for start in stride(from: 0, to: listed.count, by: Self.concurrentReads) {
@@ -148,8 +154,8 @@ extension Bucket {
                     if let damage = described.damage { topic.add(damage, of: segment) }
                 case .failure(let error)? where !error.isDamage:
                     throw .failed("The bucket cannot be read: \(error.description)")
-                // Ignore the missing manifest of a deleted segment. The segment's objects are removed one at a time,
-                // starting with the manifest.
+                // The segment is marked as deleted and has no manifest. This is not an error, because a deletion
+                // removes the manifest before the segment's other objects.
                 case nil where segment.isDeleted: break
                 case .failure(let error)?: topic.add(error, of: segment)
                 case nil:

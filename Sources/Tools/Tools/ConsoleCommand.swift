@@ -85,9 +85,8 @@ enum ConsoleCommand: Tool {
         // Returns the values of a command-line flag. If the flag is absent, returns the values of the equivalent
         // `console.*` setting in the client properties.
         //
-        // A console that runs inside a node is configured with `console.*` settings, so the console's messages direct
-        // the user to change these settings. This command accepts the same settings so that the messages are also
-        // correct here.
+        // The web console can run inside a node or as this standalone command. In both cases, its messages advise the
+        // user to change `console.*` settings, so this command must accept these settings too.
         func values(_ flag: String, or setting: String) -> [String] {
             let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
             return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)

@@ -10,9 +10,9 @@ extension BackupSession {
         var isInvalid = false
     }
 
-    /// The log end offsets and the committed group offsets of a proposed restore point. Before the backup accepts the
-    /// restore point, all brokers must confirm that the leaders from which the backup has read are still the current
-    /// partition leaders.
+    /// The log end offsets and the committed group offsets of a proposed restore point. The backup has read the logs
+    /// from the partition leaders. It accepts the restore point only after all brokers have confirmed that these
+    /// leaders have not changed.
     package struct Candidate {
         fileprivate var cuts: [LogID: LogCut] = [:]
         fileprivate var groupOffsets: [GroupPartition: GroupOffset] = [:]
@@ -20,11 +20,14 @@ extension BackupSession {
 
     package enum SearchResult {
         case found(Candidate)
-        /// The backup cannot determine yet whether the restore point must include this producer's transaction in this
-        /// partition. The caller must read the high watermarks again.
+        /// The given producer has a transaction in the given partition. The backup cannot determine yet whether the
+        /// restore point must include that transaction. The caller must read the high watermarks again.
         case undecided(TopicPartition, ProducerID)
-        /// The attempt to take a restore point must be abandoned, because a log was compacted or truncated, a high
-        /// watermark moved backward, or a broker may have restarted.
+        /// The backup must abandon the restore point that it is preparing. The possible causes are:
+        ///
+        /// - A log was compacted or truncated.
+        /// - A high watermark moved backward.
+        /// - A broker may have restarted.
         case invalid
     }
 
@@ -50,7 +53,9 @@ extension BackupSession {
             if attempt?.readings.record(
                 highWatermarks[partition], of: partition, copiedEnd: position) == false
             {
-                // The high watermark is missing or has decreased. The next fetch checks whether the log was truncated.
+                // The high watermark is missing or has decreased, so the leader's log may have been truncated. Clear
+                // `confirmedEpoch`, so that the next fetch checks for a truncation. Also abandon this attempt to take a
+                // restore point.
                 trackers[partition]?.confirmedEpoch = nil
                 attempt?.isInvalid = true
             }

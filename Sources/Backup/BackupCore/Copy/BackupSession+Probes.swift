@@ -35,10 +35,11 @@ extension BackupSession {
 
     // MARK: Checks
 
-    /// Plans the extra fetches that examine the leaders' logs instead of copying records. There are two kinds:
+    /// Plans the test fetches that the backup sends in addition to its regular fetches. There are two kinds of test:
     ///
-    /// - A fetch that tests whether the leader can now serve offsets that the backup has skipped as unreadable.
-    /// - A fetch that tests whether the leader still has the last batch of an earlier backup of the partition.
+    /// - If the backup has skipped unreadable offsets, a fetch tests whether these offsets have become readable.
+    /// - If the partition was backed up before, a fetch tests whether the leader still has the last batch of that
+    ///   backup.
     ///
     /// `highWatermarks` must have been read after the previous restore point (`previousPoint`) was taken.
     mutating func planChecks(highWatermarks: [TopicPartition: Offset], now: Timestamp) {
@@ -50,12 +51,12 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // The backup has skipped these offset ranges because they were unreadable. Test whether a range has
-                // become readable, in which case the backup copies the log again.
+                // `gaps` has the offset ranges that the backup has skipped as unreadable. Test whether a range has
+                // become readable. If so, the backup copies the whole log again.
                 //
-                // Test only the first and the last offset of each range, which are known to have been unreadable. An
-                // offset in the middle may have been readable all along, so testing it could trigger a useless new copy
-                // at every check.
+                // Test only the first and the last offset of each range, because these two offsets are known to have
+                // failed. An offset in the middle may have been readable all along. Testing such an offset would always
+                // succeed, and the backup would needlessly copy the log again after every test.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
                     [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
                 }
@@ -88,15 +89,14 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index of the next probe to send, or nil if no probe can be sent now. The pending probes are in
-    /// `tracker.probes.checks`. A probe is a fetch that only tests whether the leader has certain records. Call this
-    /// method only after the backup has copied the log up to its high watermark.
+    /// Selects the next probe to send. A probe is a fetch that only tests whether the leader has certain records. Call
+    /// this method only after the backup has copied the log up to its high watermark.
     ///
-    /// An `earlierCopy` probe tests whether the leader still has the last batch of an earlier backup of the partition.
-    /// This method skips such a probe in two cases:
+    /// An `earlierCopy` probe fetches the last batch of an earlier backup, to test whether the leader has lost that
+    /// batch. The probe is skipped if the current backup ends with the same batch. The probe is postponed while the
+    /// current backup has a gap within the earlier backup's offsets.
     ///
-    /// - The current backup ends with the same batch, so the probe is unnecessary.
-    /// - The current backup is still missing some offsets that the earlier backup contains, so the probe must wait.
+    /// - Returns: An index into `tracker.probes.checks`, or nil if no probe can be sent now.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -145,13 +145,13 @@ extension BackupSession {
 
     /// Checks whether the source cluster has lost records of compacted partitions (docs/design/backup.md).
     ///
-    /// The backup normally detects a loss by checking that the leader still has the last backed-up batch. In a
-    /// compacted partition, compaction may have removed that batch, so the backup also remembers a sample of the record
-    /// keys that it has copied (`KeySample`). If the backup has copied such a partition a second time, this method
-    /// looks for the sampled keys in the second copy. A missing key indicates a loss.
+    /// A missing batch does not prove a loss in such a partition, because compaction also removes batches. The backup
+    /// therefore checks record keys. It stores a sample of the keys that it has copied (`KeySample`). When the backup
+    /// copies the partition again from the beginning, it expects to see these keys again. A missing key indicates a
+    /// loss.
     ///
-    /// Call this method only after the end offsets of the restore point are known. An earlier call could report a key
-    /// as missing only because its record has not been copied yet.
+    /// Call this method only after the end offsets of the restore point are known. Before then, a key could be missing
+    /// only because its record has not been copied yet.
     mutating func compareKeySamples(now: Timestamp) {
         for partition in includedPartitions {
             guard let id = logIDs[partition], let sample = state.keySamples[id],
@@ -183,9 +183,9 @@ extension BackupSession {
         trackers[partition]?.probes.failure = (fetch.offset, since)
         let error = BackupError(
             "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
-        // Never skip unreadable offsets in `__consumer_offsets`. The skipped records would be offset commits, so some
-        // groups would be restored with outdated offsets, and the backup could not identify these groups. The test of
-        // `logIDs` excludes this topic, because only its partitions have no log ID.
+        // The code after this guard skips the unreadable offsets. That must never happen in `__consumer_offsets`,
+        // because the backup would miss offset commits and restore some groups with outdated offsets. The `logIDs`
+        // condition prevents the skip, because `logIDs` has no entries for that topic.
         guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
             throw error
         }

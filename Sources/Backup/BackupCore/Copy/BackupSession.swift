@@ -17,7 +17,7 @@ package struct BackupSession {
         package let lastFetchedEpoch: LeaderEpoch
         /// The epoch of the leader to which the fetch is sent.
         package let leaderEpoch: LeaderEpoch
-        /// True if the fetch only examines the leader's log (see `LogProbes`), and does not continue the copy.
+        /// True if the fetch inspects the leader's log (see `LogProbes`) instead of backing up the next records.
         var isProbe = false
 
         package init(
@@ -62,17 +62,17 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// If the backup lags by at least this much time, it assumes that it may have missed tombstones in a compacted log.
-    /// This limit applies only to a log that is already part of a restore point.
+    /// The longest time by which the backup can safely lag behind a compacted log. With a longer lag, the backup
+    /// assumes that compaction may have removed tombstones before they were copied. The limit applies only after a
+    /// restore point has included the log.
     ///
-    /// The limit applies even if `delete.retention.ms` is much longer. While the backup lags, it can miss a temporary
-    /// reduction of that config. During the reduction, compaction can remove tombstones that the backup has not copied
-    /// yet.
+    /// The limit applies even if `delete.retention.ms` is longer, because an operator could lower that config
+    /// temporarily without the backup noticing.
     private static let unobservedTimeMax = Duration.minutes(5)
 
-    /// The manifest (table of contents) of the newest object that the backup has written. This copy of the manifest
-    /// omits the list of the object's record data (its chunks). Before the backup has written its first object, the
-    /// value is a placeholder with the sequence number -1.
+    /// The manifest (table of contents) of the newest object that the backup has written. The manifest's `chunks` list
+    /// is left empty here. Until the backup has written its first object, the value is a placeholder with the sequence
+    /// number -1.
     package private(set) var head: ObjectManifest
     package var settings = ClusterSettings()
     /// The size in bytes of the batches that have been fetched but are not part of a backup object yet.
@@ -86,17 +86,16 @@ package struct BackupSession {
     /// The partitions that are left out of the next restore point, because they cannot be read.
     var leftOut: Set<TopicPartition> = []
     var attempt: Attempt?
-    /// Describes the restore point that has been taken but not stored yet, or is nil if there is no such restore point.
-    /// `clockTime` is the wall-clock time of the restore point. `interval` is the configured time between restore
-    /// points.
+    /// The timing of a new restore point that is waiting to be stored, or nil if none is waiting. `clockTime` is the
+    /// wall-clock time of the restore point. `interval` is the configured time between restore points.
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
     /// The most recent restore point. The backup detects lost records by comparing each new restore point with it.
     ///
     /// The caller sets the initial value. When a new backup chain (a full backup and its increments) begins, the caller
     /// uses the last restore point of the previous chain.
     package var previousPoint: WrittenPoint?
-    /// The number of the oldest backup chain that has not been deleted. The `BackupTimeline` drops the events of
-    /// earlier chains.
+    /// The number of the oldest backup chain (a full backup with its increments) that still exists. The backup's
+    /// history of outages and data losses (`BackupTimeline`) omits the events of older chains.
     package var oldestChain = Int64.max
     /// The time for which all fetches of an offset must fail before the backup skips that offset. This value is also
     /// the interval at which the backup checks whether the leader can serve the skipped offsets again.
@@ -347,8 +346,8 @@ package struct BackupSession {
             let intact = IntactBatches(records)
             guard intact.isFollowedByDamage else { throw error }
             guard intact.first == nil else { return try copy(intact.bytes, of: log, now: now) }
-            // A message in format v0 or v1 looks like a corrupt batch, but consumers can read it. Throw instead of
-            // skipping it.
+            // The unparsable bytes may be a valid message in the old format v0 or v1, which consumers can read. Throw
+            // in that case, so that the backup does not skip the message as a corrupt batch.
             if let magic = OldMessageFormat.magic(atStartOf: records) {
                 throw OldMessageFormat.error(magic: magic, in: log.partition, at: fetch.offset)
             }
@@ -365,9 +364,9 @@ package struct BackupSession {
             let read = try trackers[partition]?.read(records), let tracker = trackers[partition]
         else { return false }
         if read.hasGaps {
-            // Abandon the restore point that the backup is currently preparing, because the fetched records have offset
-            // gaps. Compaction may have removed a record because a newer record has the same key. If that newer record
-            // lies beyond the end of the restore point, a restore would lose the key completely.
+            // The fetched records have offset gaps, so compaction may have removed a record in favor of a newer record
+            // with the same key. The restore point in preparation might end before that newer record, and would then
+            // contain no record for the key. Abandon that restore point.
             attempt?.isInvalid = true
             if mayHaveMissedTombstones(of: log, now: now), from > tracker.logStartOffset,
                 !tracker.isRepeatedCopy
@@ -398,8 +397,8 @@ package struct BackupSession {
             if settings.compactedTopics.contains(partition.topic) {
                 state.keySamples[id, default: KeySample()].add(read.batches)
             } else if settings.retention[partition.topic] == nil {
-                // The topic's configs have not been read yet, so the topic might be compacted. If the partition already
-                // has a `KeySample`, add the new keys to it in case the sample is still needed.
+                // Only a compacted topic needs a sample of its record keys. This topic might be compacted, because its
+                // configs have not been read yet. So keep an existing sample up to date.
                 state.keySamples[id]?.add(read.batches)
             } else {
                 state.keySamples[id] = nil
@@ -429,8 +428,8 @@ package struct BackupSession {
         return lag >= retention || isBehind || hasPoint && lag >= Self.unobservedTimeMax
     }
 
-    /// Records that the backup has caught up to the time `start`: it has copied all records that were below the high
-    /// watermarks at that time. Logs that the backup could not read are the exception, and are marked as `isBehind`.
+    /// Records that the backup has finished a round of fetching all logs, and is now up to date as of `start`. Sets
+    /// `isBehind` for each log that the backup could not read in this round.
     package mutating func completePass(startedAt start: Timestamp) {
         state.caughtUpTime = start
         for partition in partitions {
@@ -446,7 +445,7 @@ package struct BackupSession {
     /// After a restart, the backup can then begin its verification with the later objects.
     package mutating func markVerified(upTo sequence: Int64) { state.verifiedSequence = sequence }
 
-    /// Returns the content of the backup chain's next object. The caller must store every object, in order.
+    /// Returns the content of the next backup object to upload. The caller must upload all objects in order.
     package mutating func takeObject() -> (manifest: ObjectManifest, chunks: [LogChunk]) {
         (state.logs, state.progress, state.lastBatches, state.logStarts) = ([:], [:], [:], [:])
         let earlier = state

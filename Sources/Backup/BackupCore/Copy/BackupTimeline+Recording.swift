@@ -5,8 +5,8 @@ extension BackupTimeline {
     /// The minimum time without a restore point that can count as an outage of the backup. This minimum applies even if
     /// restore points are configured to be much more frequent.
     static let pointDistanceMin = Duration.seconds(10)
-    /// A period without a restore point counts as an outage of the backup if the period is longer than the configured
-    /// interval multiplied by this factor.
+    /// The threshold for a backup outage, as a multiple of the configured interval between restore points. A longer
+    /// period without a new restore point counts as an outage.
     private static let outageFactor: Int64 = 3
     /// The key of the event that summarizes old data losses. When the `BackupTimeline` has too many events, it drops
     /// the oldest data loss events and adds their totals to this summary. This key is lower than the keys of all other
@@ -142,13 +142,15 @@ extension BackupTimeline {
         }
     }
 
-    /// Combines each new event about deleted records with a stored event of the same kind and topic, so that repeated
-    /// deletions do not fill the `BackupTimeline`. Returns the events that the caller must add to the timeline.
+    /// Merges the events for repeated record deletions in a topic, so that they do not fill the backup's event history
+    /// (`BackupTimeline`). Returns the events that the caller must add to that history.
     ///
-    /// - For deletions by regular retention, only the event that covers more offsets is kept.
-    /// - For records that were deleted before their retention expired, the new event replaces the stored event. If the
-    ///   stored event still counts as a data loss, its offset count is added to the new event. Such events are combined
-    ///   only within one backup chain (a full backup and its increments).
+    /// A new event is merged with an old event that has the same topic and the same kind:
+    ///
+    /// - `shortened` (records deleted by retention): only the event with more deleted offsets is kept.
+    /// - `deletedEarly` (records deleted before they expired): the new event replaces the old event. The two counts of
+    ///   deleted offsets are added up, unless the old event's records would have expired by now. Both events must be in
+    ///   the same backup chain (a full backup and its increments).
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {
@@ -208,10 +210,10 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates an event that reports that the source cluster has lost records. The event's time range starts at the
-    /// earliest `time` in `copies`, and ends at the restore point `new`.
+    /// Creates an event which reports that records have disappeared from the source cluster. The event gives a time
+    /// range for the loss: from the time of the oldest backup in `copies` to the time of the restore point `new`.
     ///
-    /// - Parameter copies: The backups of the affected partitions from before the loss.
+    /// - Parameter copies: The backups of the affected partitions, taken while the records still existed.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

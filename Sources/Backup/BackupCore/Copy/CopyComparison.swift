@@ -13,12 +13,11 @@ struct CopyComparison {
     /// can be that a leader no longer has a batch that was backed up. The findings cover the time since the previous
     /// restore point.
     struct Evidence {
-        /// The IDs of the log copies that the backup has replaced for a harmless reason since the previous restore
-        /// point.
+        /// The IDs of the backed-up logs that have been superseded since the previous restore point.
         ///
-        /// The backup sometimes copies a partition again from the beginning, and gives the new copy a new ID. The
-        /// reason can be harmless, such as a compaction of the source log. If the reason is a truncation of the source
-        /// log, the old copy's ID is not added to this set.
+        /// A backed-up log is superseded when the backup copies its partition again from the beginning, for example
+        /// after compaction. That alone does not indicate data loss. The set excludes logs that were superseded because
+        /// of a truncation.
         var repeatedLogs: Set<LogID> = []
         /// For each partition, the batches that are in the backup but that the partition's leader has lost.
         ///
@@ -38,13 +37,14 @@ struct CopyComparison {
     /// copies are waiting, the backup compares only the oldest copies.
     private static let openCopiesMax = 16
 
-    /// The comparisons that must wait because the backup is still copying a partition again. The key is the log ID of
-    /// the new, incomplete copy. The value lists the earlier copies of that partition, which are compared with the new
-    /// copy once it is complete.
+    /// The earlier backup copies of each partition that is being copied again from the beginning. The key identifies
+    /// the new copy. Once the new copy is complete, the backup compares it with the earlier copies to detect lost
+    /// records.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// The older backups that contain records that the source cluster has lost, grouped by topic. Each element is a
-    /// backup of one partition. If a partition has several such backups, only the backup that covers the most offsets
-    /// is listed.
+    /// The earlier backup copies that contain records which the source cluster has since lost, grouped by topic.
+    ///
+    /// The list has one copy for each affected partition. If several copies of a partition contain such records, the
+    /// list has the copy with the most offsets.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {
@@ -75,19 +75,19 @@ struct CopyComparison {
             isSameChain && later.id != earlier && !evidence.repeatedLogs.contains(earlier)
         let isUnread = new.state.unreadPartitions[partition] != nil
         let gaps = new.state.gaps(of: later.id, within: offsets)
-        // A partition that is shorter in `new` than in `old` suggests that records were lost, but only if `new` read
-        // the partition after `old` did. `isLater` is true if this order is certain.
+        // A lower end offset in the restore point `new` indicates lost records only if `new` has more recent data than
+        // the restore point `old`. `isLater` is true if `new` is certain to be more recent.
         //
-        // Within one backup chain (a full backup and its increments), the order is always certain. With two chains, the
-        // old chain keeps running during the new chain's full backup, so `old` can hold newer records than `new`. In
-        // that case, the order is certain only if the new chain started to copy the partition after `old` was taken.
+        // That is always the case within one backup chain (a full backup and its increments). Different chains can
+        // overlap in time, because the old chain continues during the new chain's full backup. For different chains,
+        // check that the new chain started to copy the partition after `old` was taken.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // Leave the offsets below the log start offset of the new restore point out of the comparison. The
-                // source cluster has deleted the records at these offsets, and the backup's event history
-                // (`BackupTimeline`) reports that deletion separately.
+                // Compare only the offsets at or above the partition's log start offset in the new restore point. The
+                // source cluster has deleted the earlier records, and `BackupTimeline` reports that deletion
+                // separately.
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

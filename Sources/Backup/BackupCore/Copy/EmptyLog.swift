@@ -7,12 +7,12 @@ internal import Model
 /// evidence, the restore does not require the flag. It still prints a warning, because the leader could have accepted
 /// records between its last report and going offline.
 struct EmptyLog {
-    /// How long the backup trusts a leader's report that a partition is empty. If the backup finds the partition
-    /// offline within this time after the report, it assumes that the partition is still empty. If more time has
-    /// passed, the partition may have received records before it went offline.
+    /// How long a leader's report that a partition is empty remains valid. If the backup finds the partition offline
+    /// within this period, it treats the partition as still empty. An older report is not reliable, because the
+    /// partition may have received records since then.
     ///
-    /// The backup notices a failed leader only after the broker's session has expired and the backup's requests have
-    /// timed out. This time is long enough to cover both delays.
+    /// The period covers the time that the backup needs to notice a failed leader: the broker's session timeout and the
+    /// timeout of the backup's requests.
     static let unobservedTimeMax = Duration.minutes(1)
 
     /// The time at which the leader last reported the high watermark 0.

@@ -3,14 +3,14 @@ internal import Model
 /// The state of the probes of one log. A probe is a fetch with which the backup examines the leader's log at some
 /// offset, instead of copying the next records.
 struct LogProbes {
-    /// A single fetch that tests whether the leader has the records at a certain offset. The backup sends these fetches
-    /// after it has copied the log up to the high watermark.
+    /// A test fetch that checks whether the leader can serve a certain offset. The backup runs these tests after it has
+    /// copied the log up to the high watermark.
     enum Check {
-        /// Tests whether the leader still has the last batch of an earlier backup copy of the partition
-        /// (docs/design/backup.md).
+        /// Tests whether the leader still has `lastBatch`. The backup has copied this partition before, and that
+        /// earlier copy ended with `lastBatch` (docs/design/backup.md).
         case earlierCopy(EarlierCopy, lastBatch: BatchFingerprint)
-        /// Tests whether the leader can now serve an offset in a range that the backup has skipped as unreadable
-        /// (docs/design/backup.md).
+        /// Tests whether an offset has become readable (docs/design/backup.md). The backup skipped the given range
+        /// earlier because the leader could not serve it. `at` is the offset to test in that range.
         case gap(Range<Offset>, at: Offset)
 
         var offset: Offset {
@@ -23,17 +23,20 @@ struct LogProbes {
 
     /// The high watermark up to which the backup is currently copying the log.
     var highWatermark = Offset.zero
-    /// The pending fetches that test whether the leader still has a batch that was copied earlier, or can now serve
-    /// offsets that were skipped as unreadable.
+    /// The test fetches that the backup still has to complete. Each fetch tests one of two things:
+    ///
+    /// - Whether the leader still has a batch that the backup copied earlier.
+    /// - Whether previously unreadable offsets have become readable.
     var checks: [Check] = []
-    /// The number of empty responses that the backup has received while retrying offsets that it had skipped as
-    /// unreadable. After a few empty responses, the backup postpones the retries. `planChecks` resets the count to
-    /// zero.
+    /// The number of empty fetch responses during retries of unreadable offsets.
+    ///
+    /// The backup skips offsets that the leader cannot serve, and retries them later. After a few empty responses, the
+    /// backup postpones the remaining retries. `planChecks` resets the count to zero.
     var emptyResponseCount = 0
-    /// The time at which the backup last checked whether the leader serves the skipped offsets again.
+    /// The time at which the backup last retried the offsets that it had skipped as unreadable.
     var gapCheckTime: Timestamp?
-    /// The fetch offset of the latest failed fetch of new records, and the time at which a fetch at that offset first
-    /// failed.
+    /// The offset at which the backup has most recently failed to fetch records. `since` is the time of the first
+    /// failure at that offset.
     var failure: (offset: Offset, since: Timestamp)?
     /// The running search for the next readable offset after an unreadable offset. No records are copied during the
     /// search.
@@ -48,7 +51,7 @@ struct GapSearch {
     private let end: Offset
     /// The highest offset whose fetch has failed.
     private var unreadable: Offset
-    /// The lowest offset after the gap that the search has fetched successfully, or nil if no such offset is known yet.
+    /// The lowest offset that this search has found to be readable, or nil if no readable offset is currently known.
     private var readable: Offset?
 
     /// Creates a search for the first readable offset after an offset that the leader cannot serve.
@@ -71,11 +74,11 @@ struct GapSearch {
         if readable == offset { readable = nil }
     }
 
-    /// Records that a fetch at `offset` has succeeded.
+    /// Records a successful fetch at `offset` during the search for the first readable offset.
     ///
-    /// - Parameter baseOffset: The base offset of the first batch that the fetch has returned.
-    /// - Returns: True if the search is complete, because no offset remains to be tried between the highest unreadable
-    ///   offset and the fetched batch.
+    /// - Parameter baseOffset: The base offset of the first batch in the response.
+    /// - Returns: True if the search is complete. That is the case if the fetched records directly follow the
+    ///   unreadable offsets.
     mutating func receiveBatch(_ baseOffset: Offset, fetchedAt offset: Offset) -> Bool {
         let first = min(baseOffset, offset)
         readable = first

@@ -31,8 +31,8 @@ package struct LogTracker {
         case equal
         /// The response has no complete batch, for example because other partitions have filled it.
         case unknown
-        /// Compaction has removed or rewritten the leader's batch, or had rewritten the batch before it was copied. The
-        /// copy therefore cannot be compared with the leader's log.
+        /// The batches cannot be compared because of compaction. Either the leader has compacted its batch since the
+        /// backup copied the batch, or the backup holds a compacted version and the leader may still have the original.
         case compacted
         case different
     }
@@ -41,8 +41,8 @@ package struct LogTracker {
     package private(set) var progress: LogProgress
     /// The batch that ends at `progress.position`, or nil if that batch was not copied.
     private(set) var lastBatch: BatchFingerprint?
-    /// The highest log start offset that any leader has reported. The value decreases only if deleted records reappear
-    /// on the leader (see `lowerLogStart(to:)`).
+    /// The log start offset that the backup uses. This is normally the highest log start offset that any leader has
+    /// reported. As an exception, `lowerLogStart(to:)` lowers the value if deleted records reappear on the leader.
     private(set) var logStartOffset: Offset
     /// The log start offset that the current leader has reported most recently. This offset decreases if a broker
     /// restarts from an earlier state, and also if a new leader has deleted fewer records than the previous leader.
@@ -52,9 +52,10 @@ package struct LogTracker {
     package var confirmedEpoch: LeaderEpoch?
     /// The offset of the last fetch, if that fetch failed with `OFFSET_OUT_OF_RANGE`.
     var outOfRangeOffset: Offset?
-    /// True while the backup copies this log again from the start, until the new copy has caught up. For example, the
-    /// backup starts over if compaction may have removed tombstones before they were copied. This flag is not set if
-    /// the backup starts over because the log was truncated.
+    /// True while the backup copies this log again from the start, for example because it may have missed tombstones.
+    /// The value becomes false when the new copy has caught up.
+    ///
+    /// The flag is not set if the backup has started over because the source log was truncated.
     var isRepeatedCopy = false
     /// The time at which reads of this log began to fail, or nil if no read has failed. The value is reset to nil when
     /// the log is included in a restore point.
@@ -63,12 +64,13 @@ package struct LogTracker {
     /// the work of an earlier backup process, or after it could not read the log. The value becomes false when the
     /// backup has caught up.
     var isBehind = false
-    /// The leader's last report that the log has never had a record, or nil if the log may have records.
+    /// Evidence that the log has never had a record: the leader's latest report of a high watermark of 0. The value is
+    /// nil if the log may have records.
     var emptyLog: EmptyLog?
     var probes = LogProbes()
-    /// The transactions whose commit or abort marker the backup has read since `holdChanges()`. The backup calls that
-    /// method when it starts to take a restore point. It uses this list to choose end offsets for the restore point
-    /// that split no transaction (`ConsistentCut`).
+    /// The transactions that have ended since the backup began to create the current restore point. `ConsistentCut`
+    /// uses this list to choose the restore point's end offsets, so that each transaction is restored either completely
+    /// or not at all.
     private var endedTransactions: [TransactionPart] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -101,17 +103,19 @@ package struct LogTracker {
     /// The number of committed group offsets that the tracker stores.
     package var groupOffsetCount: Int { commits.count }
 
-    /// The transactions of this log for which `ConsistentCut` must decide whether they belong in the next restore
-    /// point. First come the transactions that have ended since the backup began to prepare that restore point
-    /// (`holdChanges()`). The open transactions follow.
+    /// The transactions that `ConsistentCut` must either include in the next restore point or exclude from it. The list
+    /// starts with the transactions whose commit or abort markers the backup has read since `holdChanges()`. The log's
+    /// open transactions follow.
     package var transactions: [TransactionPart] { endedTransactions + progress.openTransactions }
 
     /// Returns the next fetch to send to the leader. A fetch normally starts after the last copied batch.
     ///
     /// The first fetch in a new leader epoch instead requests the last copied batch again, to confirm that the leader
-    /// still has that batch. The backup skips this confirmation if the batch is below the leader's log start offset. It
-    /// also skips the confirmation if the leader's log ends too early to contain the batch. In that case, the response
-    /// to the normal fetch shows whether the leader has lost records.
+    /// still has that batch. The backup skips this confirmation in two cases:
+    ///
+    /// - The batch is below the leader's log start offset.
+    /// - The batch extends beyond the end of the leader's log (`leaderEnd`). The response to a normal fetch then shows
+    ///   whether the leader has lost records.
     package func nextFetch(leaderEnd: Offset, leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
         let repeated = progress.position <= leaderEnd ? comparisonOffset(in: leaderEpoch) : nil
         return BackupSession.Fetch(
@@ -119,9 +123,11 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Describes the part of the log that has been copied so far. The result contains the copied offset range, and an
-    /// abort marker for each transaction that is still open at the end of that range. The backup uses the result in a
-    /// restore point if it cannot read the partition at that time.
+    /// Describes the part of the log that has been copied so far. If the backup cannot read the partition while it
+    /// takes a restore point, the restore point uses this description.
+    ///
+    /// The result contains the copied offset range. It also contains an abort marker for each transaction that is still
+    /// open at the end of that range.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -131,19 +137,19 @@ package struct LogTracker {
             })
     }
 
-    /// Postpones updates of the backed-up consumer group offsets until `releaseChanges()` is called. In the meantime,
-    /// the tracker only collects the offset commits and the ended transactions that it reads.
+    /// Makes the tracker buffer the offset commits and the ended transactions that it reads. The tracker applies them
+    /// to the backed-up consumer group offsets only when `releaseChanges()` is called.
     ///
-    /// Call this method before choosing the end offsets of a restore point (`ConsistentCut`). The restore point must
-    /// exclude any commits and transactions beyond the chosen offsets, so the tracker must not apply them yet.
+    /// Call this method before choosing where each log ends in a restore point (`ConsistentCut`). The buffering lets
+    /// the restore point exclude the commits and transactions that lie beyond the chosen log ends.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Stops postponing changes (see `holdChanges()`). This method stores the postponed offset commits, and forgets the
-    /// transactions that have ended.
+    /// Resumes the updates of the backed-up consumer group offsets, which `holdChanges()` has paused. Applies the
+    /// offset commits that arrived during the pause, and clears the list of ended transactions.
     ///
-    /// Call this method after the end offsets of a restore point have been chosen (`ConsistentCut`). Only that restore
-    /// point might have had to exclude a postponed change. Every later restore point includes all the postponed
-    /// changes.
+    /// Call this method after the end offsets of a restore point have been chosen (`ConsistentCut`). Until then, the
+    /// restore point may still have to exclude some of these commits. Later restore points always include these
+    /// commits.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

@@ -28,10 +28,12 @@ package struct WrittenPoint: Sendable {
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the backed-up copies of one partition, oldest first.
+    /// Returns the backed-up copies of one partition, oldest first. If this restore point includes the partition, the
+    /// last element is this restore point's copy.
     ///
-    /// The result starts with the copies from older restore points that the backup still has to compare with a newer
-    /// copy, in order to detect lost records. The result ends with the copy in this restore point, if there is one.
+    /// There can be several copies, because the backup sometimes copies a partition again from the beginning. To detect
+    /// lost records, the backup compares each older copy with the new copy. An older copy is listed until that
+    /// comparison is done.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -42,18 +44,16 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the backups of one partition that the next restore point must be compared with, in order to detect lost
-    /// records.
+    /// Returns the old backup copies of a partition that must still be checked for lost records.
     ///
-    /// The result always includes the backups from older restore points that are still waiting for a comparison. If the
-    /// next restore point copies the partition again from the beginning, the result also includes the backup in this
-    /// restore point. A new log ID or a new backup chain indicates such a new copy.
+    /// The backup sometimes copies a partition again from the beginning. It then compares the new copy with the old
+    /// copies to detect lost records. The copy `id` counts as old only if the next restore point uses a different copy.
     ///
     /// - Parameters:
-    ///   - id: The log ID of the partition in this restore point.
-    ///   - successor: The log ID of the partition in the next restore point.
-    ///   - next: The number of the backup chain (a full backup and its increments) that contains the next restore
-    ///     point.
+    ///   - id: The ID of the partition's copy in this restore point.
+    ///   - successor: The ID of the partition's copy in the next restore point.
+    ///   - next: The number of the next restore point's backup chain (a full backup and its increments). A new chain
+    ///     always makes a new copy.
     func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }

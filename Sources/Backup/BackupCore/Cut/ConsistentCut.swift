@@ -21,7 +21,8 @@ package import Model
 /// To be safe, the algorithm includes all committed parts of that producer, except for the parts that provably belong
 /// to one of its later transactions.
 package struct ConsistentCut {
-    /// The input about one log from which `ConsistentCut` chooses end offsets that split no transaction.
+    /// The high watermarks and the transactions of one log. `ConsistentCut` uses this input to choose end offsets that
+    /// split no transaction.
     ///
     /// `highWatermarks` has several successive readings of the log's high watermark. `transactions` must contain:
     ///
@@ -29,8 +30,8 @@ package struct ConsistentCut {
     /// - Every transaction that is still open at the last high watermark.
     package struct Log {
         let partition: TopicPartition
-        /// The values that the caller has seen when it repeatedly read this log's high watermark, oldest first. The
-        /// caller has copied the log up to the last value.
+        /// Successive readings of this log's high watermark, oldest first. The backup or mirror has copied the log up
+        /// to the last of these offsets.
         let highWatermarks: [Offset]
         let transactions: [TransactionPart]
 
@@ -42,16 +43,17 @@ package struct ConsistentCut {
             )
         }
 
-        /// Returns the index of the first high watermark that is above `offset`. Returns the number of high watermarks
-        /// if none is above `offset`, or if `offset` is nil.
+        /// Returns the index of the first value above `offset` in `highWatermarks`, which holds successive readings of
+        /// the partition's high watermark. Returns `highWatermarks.count` if there is no such value, or if `offset` is
+        /// nil.
         func firstReading(above offset: Offset?) -> Int {
             offset.flatMap { offset in highWatermarks.firstIndex { offset < $0 } }
                 ?? highWatermarks.count
         }
     }
 
-    /// The error that is thrown if it is still unknown whether a transaction belongs in the cut (the end offsets that
-    /// split no transaction). Reading the high watermarks again may provide the missing information.
+    /// The error that is thrown if the algorithm cannot yet decide whether the logs should end before or after a
+    /// transaction. Reading the high watermarks again may provide the missing information.
     package struct Undecided: Error, Hashable {
         package let partition: TopicPartition
         package let producerID: ProducerID
@@ -73,18 +75,18 @@ package struct ConsistentCut {
     private var partsByProducer: [ProducerID: [PartIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
     private var included: Set<PartIndex> = []
-    /// The work list of `applyRules(to:)`. Each element is a transaction part, which consists of the batches that one
-    /// transaction wrote to one partition. These parts are already included in the result. `applyRules(to:)` still has
-    /// to include the other parts of the same transactions.
+    /// The work list of `applyRules(to:)`. Each element identifies the record batches that one transaction wrote to one
+    /// partition. These batches are already in `included`. To keep the transaction atomic, `applyRules(to:)` must still
+    /// include the transaction's batches in other partitions.
     private var pending: [PartIndex] = []
 
-    /// Computes an end offset for each log, so that each transaction is either complete or absent.
+    /// Computes an end offset for each log, so that each transaction is either fully included or fully excluded.
     ///
-    /// The caller must have read the high watermarks at least twice. Between every two consecutive reads, the caller
-    /// must have queried the transaction coordinators for the commit or abort markers that they were writing.
+    /// The caller must have read the high watermarks at least twice, and must have queried the transaction coordinators
+    /// after each read except the last.
     ///
-    /// - Parameter producersWithoutPendingMarkers: The coordinators' responses, with one set for each interval between
-    ///   two reads. A set contains the producers for which no coordinator was writing a marker.
+    /// - Parameter producersWithoutPendingMarkers: One set for each of these queries. A producer is in the set if no
+    ///   commit or abort marker was being written for it at the time of the query.
     package init(of logs: [Log], producersWithoutPendingMarkers: [Set<ProducerID>])
         throws(Undecided)
     {
@@ -99,13 +101,13 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // The backup reads the high watermarks in several rounds, and the end offsets now equal the values of the first
-        // round. During that round, a transaction may have had its commit marker in only some of its logs. The
-        // transaction's batches in the other logs must be included too.
+        // Include the transactions that the initial end offsets may have split. These offsets are the first high
+        // watermarks that the backup has read. A transaction is split if only some of its partitions had its commit
+        // marker at that time.
         //
-        // A marker identifies only the producer, not the transaction. To be safe, include all committed batches of each
-        // producer. Leave out only the batches that provably belong to a transaction that began after the transactions
-        // whose markers the first round has seen.
+        // A commit marker identifies only the producer, so it does not show which batches in other partitions belong to
+        // the same transaction. To be safe, include all committed batches of every producer. Leave out a batch only if
+        // `isLater` proves that its transaction is too recent to have a marker below the initial end offsets.
         for producer in partsByProducer.keys.sorted() {
             for index in partsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -142,8 +144,9 @@ package struct ConsistentCut {
         // The backup reads the high watermarks of all logs in numbered rounds. Round `reading` was the first round that
         // saw the transaction's commit marker in this log.
         //
-        // That round may have read another log before the transaction wrote to it. Only the next round is certain to
-        // see all of the transaction's batches. If the next round has not happened yet, throw `Undecided`.
+        // A round does not read all logs at the same instant, so it may have missed the transaction's batches in
+        // another log. Only round `reading + 1` is certain to cover all these batches. Throw `Undecided` if that round
+        // has not happened yet.
         guard reading < producersWithoutPendingMarkers.count else { throw undecided(index) }
         extend(index.log, to: part.offsets.upperBound)
         for other in partsByProducer[part.producerID] ?? [] where !included.contains(other) {
@@ -160,45 +163,43 @@ package struct ConsistentCut {
         }
     }
 
-    /// Returns true if the transactional batches at `index` were certainly written after an earlier transaction of the
-    /// same producer had ended.
+    /// Returns true if the batches at `index` certainly belong to a later transaction than a given commit or abort
+    /// marker of the same producer.
     ///
-    /// The backup or mirror reads the high watermarks of all logs repeatedly, and each pass is a numbered *round*. A
-    /// batch becomes visible in the first round in which it is below the high watermark. This method compares these
-    /// round numbers to determine the order in which the batches were written.
+    /// The backup or mirror reads the high watermarks of all logs in numbered rounds. This method infers the order of
+    /// the transactions from the rounds in which their batches and markers first appeared below the high watermarks.
     ///
-    /// - Parameter reading: The number of a round in which a commit or abort marker of the earlier transaction was
-    ///   visible.
+    /// - Parameter reading: The number of a round in which the given marker was below its log's high watermark.
     private func isLater(_ index: PartIndex, thanMarkerIn reading: Int) -> Bool {
         let (log, part) = (logs[index.log], self[index])
-        // Let T be the transaction whose marker was visible in round `reading`. These events happen in this order:
+        // Check whether the batches in `part` were written too late to belong to T, the transaction of the given
+        // marker.
         //
-        // 1. All of T's batches are below the high watermarks.
-        // 2. The coordinator writes T's markers.
-        // 3. Round `reading` sees one of T's markers.
-        // 4. Round `reading + 1` starts after step 1, and so sees all of T's batches.
-        //
-        // If the first batch of `part` was still not visible in step 4, `part` belongs to a transaction after T.
+        // The backup reads all high watermarks in numbered rounds, and saw the marker of T in round `reading`. A marker
+        // is written only after all batches of its transaction are below the high watermarks. So all batches of T were
+        // visible by round `reading + 1`. A batch that first appeared after that round belongs to a later transaction.
         if log.firstReading(above: part.offsets.lowerBound) > reading + 1 { return true }
-        // The second test uses the commit or abort markers. It follows from the order of these events:
+        // The second test uses the commit or abort marker that ends the batches in `part`. The backup reads all high
+        // watermarks in numbered rounds:
         //
-        // 1. In round number `reading`, the backup sees one of T's markers.
-        // 2. After round number `next`, the coordinator reports that it is writing no markers for this producer.
-        // 3. All of T's markers have thus been written, so the backup sees them in round number `next + 1`.
+        // 1. In round `reading`, the backup saw one marker of some transaction T of this producer.
+        // 2. After round `next`, the transaction coordinator had no markers left to write for this producer.
+        // 3. Round `next + 1` must therefore have seen all markers of T.
         //
-        // If the marker of `part` was still not visible in step 3, `part` belongs to a transaction after T.
+        // If round `next + 1` did not see the marker of `part`, then `part` belongs to a later transaction than T.
         let next = (reading..<producersWithoutPendingMarkers.count).first {
             producersWithoutPendingMarkers[$0].contains(part.producerID)
         }
         return next.map { log.firstReading(above: part.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Raises the chosen end offset of the partition `log`, so that it covers the records that a transactional
-    /// application has consumed from that partition. Also includes the committed transactions that wrote these records.
+    /// Extends the restore point to include the records that a consume-transform-produce transaction has consumed. If
+    /// other committed transactions produced these records, the method includes these transactions too.
     ///
-    /// - Parameter offset: The consumer offset that the application has committed.
-    /// - Parameter reading: An index into the partition's `highWatermarks`. The application cannot have consumed beyond
-    ///   the high watermark at this index, so this method ignores later records.
+    /// - Parameter log: The index of the input partition in `logs`.
+    /// - Parameter offset: The consumer offset that the transaction has committed for the input partition.
+    /// - Parameter reading: An index into `highWatermarks`, the successive samples of the partition's high watermark.
+    ///   The selected sample is an upper bound for the consumed offsets, so this method ignores later records.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn reading: Int) {
         let end = min(offset, logs[log].highWatermarks[reading])
         extend(log, to: end)
@@ -219,11 +220,13 @@ package struct ConsistentCut {
         }
     }
 
-    /// Adds the transaction part at `index` to the parts that the backup must include, if the transaction was
-    /// committed. A part consists of the batches that a transaction wrote to one partition.
+    /// Includes in the backup the batches that one transaction wrote to one partition. `index` identifies these
+    /// batches. Does nothing if the transaction was aborted.
     ///
-    /// Call this method if the backup may already include another part of the same transaction, because the backup must
-    /// not split a transaction. Throws if the part has no commit or abort marker yet.
+    /// The backup must not split a transaction. Call this method whenever the backup might already include the same
+    /// transaction's batches in another partition.
+    ///
+    /// - Throws: `Undecided` if the transaction has no commit or abort marker in this partition yet.
     private mutating func require(_ index: PartIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)

@@ -6,25 +6,29 @@ package import Model
 /// An attempt reads the high watermarks of all partitions several times, and this type stores the results. It also
 /// stores which producers had no commit or abort marker in progress between two consecutive reads.
 package struct HighWatermarkReadings {
-    /// The number of times that the high watermarks are read before each search for a `ConsistentCut`.
+    /// How many times the caller reads the high watermarks before it tries to compute a `ConsistentCut`, which is a set
+    /// of end offsets that splits no transaction.
     package static let readingsPerSearch = 3
-    /// The number of readings of the high watermarks after which an attempt to find a `ConsistentCut` is abandoned.
+    /// The maximum number of times that the high watermarks are read in order to find end offsets that split no
+    /// transaction (a `ConsistentCut`). At this limit, the caller gives up.
     package static let readingsMax = 36
 
     /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    /// The caller alternates between reading the high watermarks and querying the transaction coordinators. This array
-    /// has the result of each query, oldest first. A result is the set of producers that had no commit or abort marker
-    /// in flight.
+    /// The results of the queries to the transaction coordinators, oldest first. Each result is the set of producers
+    /// that had no commit or abort marker in flight. The caller makes one query between two consecutive reads of the
+    /// high watermarks.
     private var producersWithoutPendingMarkers: [Set<ProducerID>] = []
 
     package init() {}
 
-    /// Adds a newly read high watermark to the readings of `partition`. Returns false, and adds nothing, if the high
-    /// watermark is nil or has decreased. The caller must then abandon the search for a `ConsistentCut`.
+    /// Appends `highWatermark` to the history of high watermarks of `partition`.
     ///
-    /// - Parameter copiedEnd: The offset up to which the backup or mirror had copied the partition before the first
-    ///   reading. A first reading below this offset counts as a decrease.
+    /// - Parameter copiedEnd: The offset up to which the backup or mirror has copied the partition. While the history
+    ///   is empty, this offset counts as the previous high watermark.
+    /// - Returns: False if `highWatermark` is nil or below the previous high watermark. The history then stays
+    ///   unchanged, and the caller must abandon its search for transactionally consistent end offsets
+    ///   (`ConsistentCut`).
     package mutating func record(
         _ highWatermark: Offset?, of partition: TopicPartition, copiedEnd: Offset?
     ) -> Bool {
@@ -35,8 +39,11 @@ package struct HighWatermarkReadings {
         return true
     }
 
-    /// Records the result of a query to the transaction coordinators: the producers for which no commit or abort marker
-    /// was being written. The caller must make one such query between each two reads of the high watermarks.
+    /// Records which producers have no commit or abort marker waiting to be written, according to the transaction
+    /// coordinators.
+    ///
+    /// The caller must alternate between two steps: reading the high watermarks, and querying the coordinators for
+    /// these producers.
     package mutating func record(producersWithoutPendingMarkers producers: Set<ProducerID>) {
         producersWithoutPendingMarkers.append(producers)
     }

@@ -1,8 +1,10 @@
 internal import Bytes
 package import Model
 
-/// The identifier of one copy of a partition's log within a backup chain. A partition gets a new identifier, and is
-/// copied again, if its topic is recreated or its log is truncated.
+/// The identifier of one copy of a partition's log in a backup. The identifier is unique within a full backup and its
+/// increments.
+///
+/// If the topic is recreated or the log is truncated, the backup copies the partition again under a new identifier.
 package struct LogID: Hashable, Comparable, Sendable {
     package let rawValue: Int64
 

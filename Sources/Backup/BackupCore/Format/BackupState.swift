@@ -17,16 +17,18 @@ package struct BackupState: Equatable, Sendable {
     package internal(set) var omissions: [String] = []
     /// The number of partitions of `__consumer_offsets`, or 0 if the backup cannot read that topic.
     var offsetsPartitionCount = 0
-    /// The highest producer ID in the copied batches. The value ignores the IDs from `ProducerID.firstSelfAssigned` on,
-    /// which producers choose themselves.
+    /// The highest producer ID in the copied batches, counting only the IDs that the cluster has allocated. IDs at or
+    /// above `ProducerID.firstSelfAssigned` do not count, because producers choose these IDs themselves.
     var maxProducerID = ProducerID.none
     var progress: [LogID: LogProgress] = [:]
     /// The last copied batch of each log.
     var lastBatches: [LogID: BatchFingerprint] = [:]
     package internal(set) var nextLogID = LogID(0)
-    /// The backup contains every record that was committed before this time, except in the logs that it could not read.
-    /// The backup fetches the logs in rounds, each time up to their high watermarks. This value is the start time of
-    /// the last completed round.
+    /// The time up to which the backup has caught up. The backup contains every record that was committed before this
+    /// time, except in the logs that it could not read.
+    ///
+    /// The backup works in rounds, and each round fetches all logs up to their high watermarks. This value is the start
+    /// time of the last completed round.
     var caughtUpTime = Timestamp.none
     package internal(set) var timeline = BackupTimeline()
     /// The partitions that the backup could not read when it took the restore point.
@@ -39,18 +41,21 @@ package struct BackupState: Equatable, Sendable {
     /// -1. All earlier objects of the chain were intact too.
     package internal(set) var verifiedSequence: Int64 = -1
     var retentionSummaries: [LogID: RetentionSummary] = [:]
-    /// For each log, the total size in bytes of the batches that the backup has copied. This total is not a field of
-    /// `RetentionSummary`, because the total changes far more often than the fields of that type.
+    /// For each log, the total size in bytes of the batches that the backup has copied.
+    ///
+    /// This total changes often, so it is kept outside the log's `RetentionSummary`. Otherwise, the backup would have
+    /// to store the whole summary again after each change.
     var copiedBytes: [LogID: Int64] = [:]
-    /// For each log, the offset from which the backup has copied the log without interruption, up to the last backed-up
-    /// batch.
+    /// For each log, the start of the newest contiguous range of backed-up offsets. The range ends with the last
+    /// backed-up batch.
     var copyStarts: [LogID: Offset] = [:]
     /// For each log, the offset ranges that the backup has skipped because the leader could not serve them. The backup
     /// fills these ranges with empty batches and abort markers, so that the stored offsets stay contiguous.
     var gaps: [LogID: [Range<Offset>]] = [:]
-    /// For each log, a summary of each older backup copy of the same partition. When the backup copies a partition
-    /// again, it compares the new copy with these summaries, to detect records that the source cluster has lost. A
-    /// summary is removed after that comparison.
+    /// Summaries of what the backup has stored earlier for each log's partition.
+    ///
+    /// The backup sometimes copies a partition again. It then compares the new copy with these summaries, to detect
+    /// records that the source cluster has lost. A summary is removed after that comparison.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
     /// A sample of the most recently written record keys of each compacted log. If the backup copies the partition
     /// again and a sampled key is missing, the source cluster may have lost records.
@@ -58,8 +63,8 @@ package struct BackupState: Equatable, Sendable {
 
     package init() {}
 
-    /// Encodes the differences from `old`. To encode the whole state, as a checkpoint object needs it, encode the
-    /// differences from an empty state.
+    /// Encodes how this state differs from the earlier state `old`. To encode the whole state, pass an empty state as
+    /// `old`.
     func changes(since old: BackupState) -> SharedBytes {
         var writer = ByteWriter(capacity: 1024)
         logs.encodeChanges(since: old.logs, to: &writer)

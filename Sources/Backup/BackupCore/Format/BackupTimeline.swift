@@ -4,11 +4,11 @@ package import Model
 /// The events that happened before a restore point: topic changes, backup outages and corrections of the backup's
 /// clock.
 ///
-/// The timeline is part of the `BackupState`. A reader can therefore learn about earlier data losses without reading
-/// the earlier restore points.
+/// The timeline is stored in the `BackupState`, so a reader can find earlier data losses without loading the earlier
+/// restore points.
 ///
-/// A backup chain is a full backup with its incremental backups. When a new chain writes its first restore point, its
-/// timeline inherits the events of the older chains that still exist.
+/// The timeline continues across full backups. The first restore point of a new full backup inherits the events from
+/// the older backups that still exist.
 package struct BackupTimeline: Equatable, Sendable {
     /// An event between two consecutive restore points.
     package struct Event: Equatable, Sendable {
@@ -24,7 +24,8 @@ package struct BackupTimeline: Equatable, Sendable {
             /// Records were deleted before the topic's retention had expired, either by DeleteRecords or because
             /// someone lowered the retention settings.
             case deletedEarly
-            /// Regular retention removed more than half of the topic's offsets between two restore points.
+            /// Retention deleted a large part of the topic between two restore points: more than half of the topic's
+            /// offsets. The records had expired normally.
             case shortened
             /// The summary of the data losses that were dropped from the timeline because of its size limit.
             case unlistedLosses
@@ -51,11 +52,10 @@ package struct BackupTimeline: Equatable, Sendable {
         /// offsets. For other events, the value is the total length (end offset minus start offset) that the affected
         /// partitions had before the event.
         package internal(set) var offsetCount: Int64 = 0
-        /// The sum of the end offsets of the partitions that this timeline event affects, as they were before the
-        /// event.
+        /// The sum of the affected partitions' end offsets before this event.
         var endOffsetSum: Int64 = 0
-        /// The time until which this timeline event counts as a data loss, or `.none` if the event lost no records.
-        /// After this time, the topic's retention would have deleted the lost records anyway.
+        /// The time at which retention would have deleted the records that were lost in this event. From this time on,
+        /// the event no longer counts as a data loss. The value is `.none` if no records were lost.
         var lossExpiry = Timestamp.none
 
         func isLoss(at time: Timestamp) -> Bool { time < lossExpiry }

@@ -8,10 +8,11 @@ struct BatchFingerprint: Hashable, Sendable {
     let lastOffset: Offset
     /// The batch's CRC-32C, which covers its records, timestamps, producer ID and sequence number.
     let crc: UInt32
-    /// The batch's header, if compaction had already changed the batch when the batch was copied.
+    /// The header of a compacted batch. The value is nil if the batch still had all its records when the backup copied
+    /// it.
     ///
-    /// The backup format has no field for this header, so the value is nil in a fingerprint that was decoded from a
-    /// backup object. For that reason, the comparison of two fingerprints ignores the header.
+    /// The header is kept only in memory, so the value is also nil after the fingerprint is loaded from a backup. A
+    /// loaded fingerprint must still equal the original fingerprint, so `==` ignores the header.
     private let compactedHeader: RecordBatchHeader?
 
     init(_ header: RecordBatchHeader) {

@@ -1,14 +1,14 @@
 internal import Bytes
 internal import Model
 
-/// A description of an earlier backup copy of a partition (docs/design/backup.md).
+/// A description of an earlier backup of a partition, used to detect lost records (docs/design/backup.md).
 ///
-/// The backup copies a partition again whenever it starts a new chain (a full backup followed by increments), and
-/// sometimes also within a chain. It then compares the new copy with the earlier copy to detect lost records. Until
-/// that comparison is done, the backup keeps both this description and the chain that contains the earlier copy.
+/// The backup process sometimes copies a partition again, for example for each new full backup. It then compares the
+/// new copy with the earlier copy. Until that comparison is done, the process keeps this description and the earlier
+/// copy's backup chain (a full backup and its increments).
 struct EarlierCopy: Equatable, Sendable {
     let chain: Int64
-    /// The time of the last restore point that contains this copy of the partition.
+    /// The time of the last restore point that uses this earlier backup of the partition.
     let time: Timestamp
     var offsets: Range<Offset>
     /// The offset ranges that are missing from this copy of the partition. The backup skipped these ranges because the

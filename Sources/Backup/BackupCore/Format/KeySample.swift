@@ -19,12 +19,12 @@ struct KeySample: Equatable, Sendable {
         /// The producer ID of the sampled record while the record's transaction is open. The value is `.none` if the
         /// record is not part of an open transaction.
         var openProducer = ProducerID.none
-        /// True if the backup has found an older record with this key (below `offset`) while it was copying the
-        /// partition again from the beginning.
+        /// True if the source partition still has a record with the same key below `offset`. The backup sets this flag
+        /// while it copies the partition again from the beginning.
         ///
-        /// The flag matters if the sampled record at `offset` has disappeared from the source cluster. A tombstone for
-        /// the key would have made compaction remove both records. If the older record still exists, the key was not
-        /// deleted, so the source cluster has lost the sampled record.
+        /// The flag matters if the record at `offset` has disappeared from the source partition. If a tombstone had
+        /// deleted the key, compaction would have removed the older record too. So if the older record still exists,
+        /// the record at `offset` was lost and not deleted.
         var hasOlderRecord = false
     }
 
@@ -33,26 +33,29 @@ struct KeySample: Equatable, Sendable {
     /// The keys of the newest records that the backup has copied from the partition, in offset order. The list starts
     /// empty whenever the backup copies the partition again from the beginning.
     private(set) var newest: [Entry] = []
-    /// The keys that the backup still expects to see while it copies the partition again. Each entry has the key and
-    /// the offset of a record in an earlier copy. The backup removes the entry when it copies a record with the same
-    /// key at that offset or at a higher offset.
+    /// The sampled record keys that have not appeared in the new copy of the partition yet.
+    ///
+    /// When the backup copies a partition again, it checks for lost records by looking for keys from an earlier copy.
+    /// Each entry holds such a key and its offset. The entry is removed once the new copy has that key at the same or a
+    /// higher offset.
     private(set) var expected: [Entry] = []
-    /// The time at which the keys in `expected` were last known to exist in the partition. The backup had read the
-    /// partition to its end at that time. If the keys were sampled during several passes over the partition, this is
-    /// the time of the earliest pass.
+    /// The last time at which all keys in `expected` were known to exist in the partition.
+    ///
+    /// The backup collected these keys in an earlier pass over the partition's log. The value is the time at which that
+    /// pass last reached the end of the log. If the keys come from several passes, the oldest pass determines the
+    /// value.
     private var expectedSince = Timestamp.none
 
     init() {}
 
-    /// Creates an empty sample of record keys for a partition that the backup is about to copy again from the
-    /// beginning.
+    /// Starts a new sample of record keys when the backup copies a partition again from the beginning.
     ///
-    /// To detect lost records, the backup checks that the keys sampled from the previous copy also appear in the new
-    /// copy. This initializer stores these keys in `expected`, except for the keys from transactions that were still
+    /// The keys of the earlier sample should appear again in the new copy. A missing key is a sign of data loss. For
+    /// that check, this initializer saves the earlier keys in `expected`. It skips keys whose transactions were still
     /// open.
     ///
-    /// - Parameter earlier: The keys that were sampled from the previous copy.
-    /// - Parameter readTime: The time at which the previous copy last reached the end of the log.
+    /// - Parameter earlier: The keys that the backup sampled when it previously copied the partition.
+    /// - Parameter readTime: The last time that the backup reached the end of the log during the previous copy.
     init(replacing earlier: KeySample, readTime: Timestamp) {
         let committed = earlier.newest.filter { $0.openProducer == .none }
         expected = Array((earlier.expected + committed).prefix(2 * Self.keysMax))
@@ -118,10 +121,10 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Discards `expected`, the sample of record keys from the backup's earlier copy of the partition.
+    /// Discards `expected`, which holds sample record keys from an earlier backup of the partition.
     ///
-    /// `revealsRewind` needs this sample to check whether the partition has lost records since that copy. Call this
-    /// method only after that check.
+    /// Call this method only after `revealsRewind`, which uses these keys to check whether the partition has lost
+    /// records since that backup.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

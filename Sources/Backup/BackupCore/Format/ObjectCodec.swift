@@ -36,10 +36,11 @@ package struct ObjectCodec: Sendable {
 
     // MARK: Encoding
 
-    /// Returns a backup object as consecutive byte buffers. Without encryption, the record batches are not copied.
+    /// Encodes a backup object, and returns its bytes as a list of buffers. If encryption is off, the result shares the
+    /// memory of the record batches in `chunks`.
     ///
-    /// - Parameter salt: A random value. A writer also uses the salt to recognize an object that it has uploaded
-    ///   itself.
+    /// - Parameter salt: A random value for the encryption. The salt is stored in the object, so a backup process can
+    ///   also use the salt to recognize its own uploads.
     package func encode(
         _ manifest: ObjectManifest, chunks: [LogChunk], salt: UUID
     ) throws(BackupError) -> [SharedBytes] {

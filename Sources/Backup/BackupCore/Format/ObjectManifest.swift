@@ -37,11 +37,11 @@ package struct ObjectManifest: Equatable, Sendable {
     /// The wall-clock time at which the newest restore point was taken. If the clock has been set back, this time can
     /// be earlier than `newestPointTime`, which never decreases.
     package internal(set) var newestClockTime = Timestamp.none
-    /// The sequence number of the backup object that holds the first restore point since the wall clock last jumped
-    /// backwards. The value is -1 if the clock has never jumped backwards during this backup chain.
+    /// The sequence number of the first backup object that completed a restore point after the wall clock was last set
+    /// back. The value is -1 if the clock has not been set back since this series of backup objects began.
     package internal(set) var clockSetBackSequence: Int64 = -1
-    /// A copy of the previous backup object's manifest, without the sizes and checksums of the chunks. The copy is
-    /// empty in the first object of a backup chain.
+    /// A spare copy of the previous backup object's manifest (table of contents). The copy omits the sizes and
+    /// checksums of the record data. The value is empty in the first object of a backup chain.
     ///
     /// Each manifest stores changes to the `BackupState`. If the previous object is lost, this copy still provides that
     /// object's changes.
@@ -52,11 +52,14 @@ package struct ObjectManifest: Equatable, Sendable {
     /// True if this backup object completes a restore point.
     package var hasPoint: Bool { newestPointSequence == name.sequence }
 
-    /// Encodes a spare copy of this manifest, without the sizes and checksums of the chunks. The backup stores the copy
-    /// in the next backup object (`previousCopy`), so that the manifest can still be read if its own object is lost.
+    /// Encodes a spare copy of this manifest. A manifest is the table of contents of one backup object. The next backup
+    /// object stores the copy (`previousCopy`), so that the table of contents survives the loss of this object.
     ///
-    /// - Parameter unlisted: Chunks of this backup object that are not in `chunks` yet. The copy lists these chunks
-    ///   too.
+    /// A manifest lists chunks, which are runs of record batches from one log. The copy omits the chunks' sizes and
+    /// checksums.
+    ///
+    /// - Parameter unlisted: Chunks of this backup object that have not been added to `chunks` yet. The copy lists
+    ///   these chunks too.
     func encodedCopy(adding unlisted: [LogChunk] = []) -> SharedBytes {
         var copy = self
         copy.previousCopy = .empty
@@ -67,7 +70,8 @@ package struct ObjectManifest: Equatable, Sendable {
         return writer.finish()
     }
 
-    /// Returns the copy of the previous backup object's manifest, or nil if this manifest has no copy.
+    /// Decodes the spare copy of the previous backup object's manifest (table of contents). This manifest embeds that
+    /// copy in case the previous object is lost. Returns nil if no copy is embedded.
     package func previous() throws(BackupError) -> ObjectManifest? {
         guard !previousCopy.isEmpty else { return nil }
         var reader = ByteReader(previousCopy)
@@ -76,11 +80,12 @@ package struct ObjectManifest: Equatable, Sendable {
         }
     }
 
-    /// Groups the selected chunks into ranges of the backup object, each of which is read with one request.
+    /// Plans the requests that read the selected chunks from the backup object. A chunk is a run of record batches from
+    /// one log. Each request reads one byte range, which can cover several chunks.
     ///
     /// - Parameters:
-    ///   - manifestEnd: The position of the first chunk in the object.
-    ///   - bytesMax: The size limit of a range. A chunk that exceeds the limit gets a separate range.
+    ///   - manifestEnd: The byte position of the first chunk in the object.
+    ///   - bytesMax: The size limit of a byte range. A chunk that exceeds the limit gets its own request.
     package func reads(
         from manifestEnd: Int, bytesMax: Int, of isSelected: (Chunk) -> Bool
     ) -> [(indexes: [Int], range: Range<Int>)] {

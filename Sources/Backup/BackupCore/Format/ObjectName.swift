@@ -51,8 +51,8 @@ extension ObjectName {
     /// first. An interrupted copy can then be detected, because an end pointer names an object that the copy lacks.
     package static let endPointerPrefix = "backup-end-"
 
-    /// Parses the key of an end pointer, which is a small object that names a chain's newest restore point. Returns nil
-    /// for any other key.
+    /// Parses the key of a `backup-end-*` object, or returns nil for any other key. Such a key identifies the backup
+    /// object that contains the newest restore point. The result is the name of that backup object.
     package init?(endPointerKey key: String) {
         let numbers = key.dropFirst(Self.endPointerPrefix.count).split(separator: "-")
         self.init(key: Self.keyPrefix + numbers.joined(separator: "/"))

@@ -15,10 +15,13 @@ extension Range<Offset> {
         "Offsets \(lowerBound.rawValue) to \(upperBound.rawValue - 1) of \(partition)"
     }
 
-    /// Returns the record batches that take the place of this range of lost offsets in a log. The first batches are
-    /// abort markers for the open transactions, because the original markers may be among the lost records. Empty
-    /// batches cover the remaining offsets, so that the log has no gap and never assigns these offsets again. The
-    /// batches have no timestamps, so they affect neither retention nor a search by time.
+    /// Returns placeholder batches that fill this range of lost offsets, so that the log has no gap and never reuses
+    /// the offsets. The result contains, in this order:
+    ///
+    /// - An abort marker for each open transaction, because the original marker may be among the lost records.
+    /// - Empty batches for the remaining offsets.
+    ///
+    /// The batches have no timestamps, so they affect neither retention nor a search by time.
     package func replacementBatches(
         in partition: TopicPartition, aborting open: [(producerID: ProducerID, epoch: Int16)],
         leaderEpoch: LeaderEpoch

@@ -18,7 +18,8 @@ package struct RestorePoint: Sendable {
                 && chunk.offsets.overlaps(start..<cut.offsets.upperBound)
         }
 
-        /// Returns this partition with only the given offsets, which must be within `cut.offsets`.
+        /// Returns a copy of this partition that covers only `offsets`. This range must lie within the partition's
+        /// offset range in the restore point (`cut.offsets`).
         package func limited(to offsets: Range<Offset>) -> Partition {
             Partition(
                 id: id, log: log,
@@ -71,8 +72,8 @@ package struct RestorePoint: Sendable {
 }
 
 extension BackupState {
-    /// The partitions of each topic, sorted by partition number. The value is valid only if this `BackupState`
-    /// describes a restore point (a point in time to which the backup can be restored).
+    /// The partitions of each topic, sorted by partition number. Use this property only on the state of a restore
+    /// point, which is a point in time to which the backup can be restored.
     var partitionsByTopic: [Identifier: [RestorePoint.Partition]] {
         let partitions = logs.sorted { $0.value.partition < $1.value.partition }.compactMap {
             id, log in

@@ -34,8 +34,8 @@ package struct RetentionLimits: Equatable, Sendable {
     }
 }
 
-/// The data from which the backup decides whether a log's records were deleted too early (docs/design/backup.md). For
-/// example, DeleteRecords or a lowered retention setting can delete records before they would normally expire.
+/// A summary of a log that lets the backup detect records that were deleted before their normal expiry
+/// (docs/design/backup.md). DeleteRecords or a lowered retention setting can cause such an early deletion.
 ///
 /// The summary holds the offsets and timestamps of a few batches. It also holds the highest retention limits that the
 /// log has had since the last full backup.
@@ -47,11 +47,13 @@ struct RetentionSummary: Equatable, Sendable {
         let position: Int64
     }
 
-    /// Controls the distance between the batches in `samples`. With a value of 8, the distance is about one eighth of
-    /// the log's offset range. The distance varies, but `samples` always has fewer than 20 entries.
+    /// The divisor that determines how far apart the batches in `samples` are. The distance between two sampled batches
+    /// is roughly the length of the log's offset range divided by this value. As a result, `samples` always has fewer
+    /// than 20 entries.
     private static let spacingDivisor: Int64 = 8
 
-    /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
+    /// A sample of the batches that the backup has copied from the log, in offset order. The first batch may be below
+    /// the log start offset. All other batches are at or above that offset.
     private(set) var samples: [Sample] = []
     /// The highest retention time and the highest retention size that the backup has seen in the configs of this log's
     /// topic. Nil if the backup cannot read these configs.
@@ -77,9 +79,10 @@ struct RetentionSummary: Equatable, Sendable {
 
     /// Updates this summary with the log's current start offset and the topic's current retention limits.
     ///
-    /// - `samples` describes a few of the log's batches. If several of these batches start at or below `logStart`, this
-    ///   method keeps the newest such batch and removes the older batches.
-    /// - For `retention.ms` and for `retention.bytes`, the summary keeps the highest value that it has seen.
+    /// - In `samples`, the method finds the last batch that starts at or below `logStart`, and removes all earlier
+    ///   batches.
+    /// - For `retention.ms` and `retention.bytes`, the method keeps the maximum of the stored value and the current
+    ///   value.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -105,9 +108,11 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // The records were deleted too early. Return the time until which retention would have kept all of them. The
-        // samples cover only a few batches, so a deleted record can be newer than `newest`. To be safe, assume that the
-        // last deleted record was written just now, or at `newest` if that time is later.
+        // The records were deleted before their retention time had passed. Return the time at which the last deleted
+        // record would normally have expired.
+        //
+        // The timestamp of that record is unknown. `newest` is only the highest timestamp in a sample of the deleted
+        // batches, so it may be too early. To be safe, use the current time instead if that time is later.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }

@@ -2,7 +2,8 @@ internal import Bytes
 package import Model
 
 /// A partition that the backup could not read when it took a restore point, for example because the partition had no
-/// leader. The point has the records of the partition that were copied earlier (docs/design/backup.md).
+/// leader. For such a partition, the restore point contains only the records that the backup had already copied
+/// (docs/design/backup.md).
 package struct UnreadPartition: Equatable, Sendable {
     /// The time of the last restore point for which the backup could read the partition, or `.none` if there is no such
     /// restore point.

@@ -6,14 +6,16 @@ package import Records
 /// the chunks, because the marker that commits or aborts a transaction comes after the transaction's records.
 package struct CommittedRecordFilter: Sendable {
     private let cut: LogCut
-    /// The first offset of each producer's open transaction, while `findTransactions(in:)` reads the chunks.
+    /// The first offset of each producer's open transaction. `findTransactions(in:)` updates this dictionary as it
+    /// scans the log.
     private var open: [ProducerID: Offset] = [:]
     /// The offset ranges of each producer's aborted transactions, in ascending order.
     private var aborted: [ProducerID: [Range<Offset>]] = [:]
 
     package init(_ cut: LogCut) { self.cut = cut }
 
-    /// Records the open and aborted transactions in the next chunk of batches. This is the first of the two passes.
+    /// Scans the batches in `chunk`, and records which transactions are open or aborted. The caller must pass all
+    /// batches of the log to this method, in order, before it calls `committedBatches(in:)`.
     package mutating func findTransactions(in chunk: LogChunk) throws(RecordBatchError) {
         for batch in try batches(of: chunk) where batch.header.isTransactional {
             guard batch.header.isControl else {
@@ -37,8 +39,8 @@ package struct CommittedRecordFilter: Sendable {
         open = [:]
     }
 
-    /// Returns the batches of a chunk that a `read_committed` consumer receives. All chunks must have been passed to
-    /// `findTransactions(in:)` first.
+    /// Filters the batches in `chunk` like a `read_committed` consumer: the result omits control batches and aborted
+    /// transactions. The caller must first pass all batches of the log to `findTransactions(in:)`.
     package func committedBatches(in chunk: LogChunk) throws(RecordBatchError) -> [RecordBatchView]
     {
         try batches(of: chunk).filter { !$0.header.isControl && !isAborted($0) }

@@ -2,8 +2,8 @@ internal import Bytes
 package import Model
 internal import Records
 
-/// A check that a backup chain's chunks contain only valid batches, and that they cover all offsets of every restore
-/// point.
+/// Verifies a backup chain (a full backup and its increments). The stored record batches must be valid, and must cover
+/// all offsets of every restore point.
 package struct OffsetCoverage: Sendable {
     /// The offsets that retention removed from the source cluster before the backup could copy them.
     package private(set) var missed: [(partition: TopicPartition, offsets: Range<Offset>)] = []
@@ -18,24 +18,26 @@ package struct OffsetCoverage: Sendable {
 
     package init() {}
 
-    /// Returns the sequence number of the last checkpoint that precedes the backup object number `sequence`. A
-    /// checkpoint is a backup object that stores the whole `BackupState`. Returns 0 if `sequence` is 0.
+    /// Returns the sequence number of the backup object at which a check for missing offsets must start.
     ///
-    /// `check` must start at a checkpoint. To check object `sequence` for missing offsets, pass every object from the
-    /// returned checkpoint through `sequence` to `check`.
+    /// A check must start at a *checkpoint*, which is a backup object that stores the whole `BackupState`. The result
+    /// is the last checkpoint before `sequence`, or 0 if `sequence` is 0. Pass all objects from that checkpoint through
+    /// `sequence` to the `check` method.
+    ///
+    /// - Parameter sequence: The sequence number of the backup object that the caller wants to check.
     package static func checkpoint(before sequence: Int64) -> Int64 {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }
 
-    /// Skips a backup object whose manifest cannot be read. The check resumes at the next object that stores the whole
-    /// state (a checkpoint).
+    /// Skips a backup object whose manifest (table of contents) is unreadable. The check for missing offsets then
+    /// pauses until it reaches an object that stores a complete `BackupState`.
     package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
 
-    /// Checks that no offsets are missing between the previous backup object and the object that `manifest` describes.
-    /// A backup is a sequence of such objects in an object store, and the caller must pass them in order.
+    /// Checks that a backup object continues each log without missing offsets. A backup is a sequence of objects in an
+    /// object store, and the caller must pass the objects in order.
     ///
-    /// The first object passed must store the whole `BackupState` (`manifest.isCheckpoint`). This method assumes that
-    /// the objects before it lack no offsets.
+    /// The caller must start with a checkpoint, which is an object that stores the whole `BackupState`. This method
+    /// assumes that the backup is complete up to that checkpoint.
     ///
     /// - Parameter manifest: The object's table of contents, which lists the offset ranges in the object.
     /// - Parameter chunks: Record batches that the caller has read from the object. This method also validates each of
@@ -67,8 +69,10 @@ package struct OffsetCoverage: Sendable {
         findOffsetsMissedAfterLastChunks()
     }
 
-    /// Adds to `missed` the offsets that lie between the last backed-up batch of a log and the next offset to fetch.
-    /// Such offsets exist if the log start offset has advanced past records that the backup had not copied yet.
+    /// Finds records that were deleted before the backup could copy them, and adds their offsets to `missed`.
+    ///
+    /// After such a deletion, the backup's fetch position jumps to the new log start offset. This method therefore
+    /// looks for a gap between each log's last backed-up batch and its fetch position.
     private mutating func findOffsetsMissedAfterLastChunks() {
         let skipping = state.progress.filter { $0.value.position != covered[$0.key]?.upperBound }
         for (id, progress) in skipping.sorted(by: { $0.key < $1.key }) {

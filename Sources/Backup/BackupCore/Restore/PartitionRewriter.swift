@@ -4,11 +4,12 @@ package import Model
 package import Records
 
 /// The state machine that restores one partition into a running cluster (docs/design/backup.md). It packs the committed
-/// records from the backup into new record batches, and translates each consumer group's committed offset to the new
-/// log.
+/// records from the backup into new record batches. It also translates each consumer group's committed offset to the
+/// corresponding offset in the restored partition.
 ///
-/// All batches belong to one idempotent producer, and the sequence number of a batch is its offset in the new log. The
-/// leader therefore writes a resent batch only once, even if the restore was interrupted and resumed in between.
+/// The restore acts as one idempotent producer, and uses each batch's offset in the restored partition as the sequence
+/// number. A resent batch thus has the same sequence number, even after the restore was interrupted and resumed, so the
+/// leader does not write the batch twice.
 package struct PartitionRewriter: Sendable {
     /// A record batch that the restore produces to the cluster, and the base offset that the partition leader is
     /// expected to assign to the batch.
@@ -26,17 +27,19 @@ package struct PartitionRewriter: Sendable {
     /// The target size of a batch in bytes, before compression. Once a batch has reached this size, the next record
     /// starts a new batch.
     private static let batchBytesTarget = 512 << 10
-    /// The maximum number of offsets that one batch covers. Sequence numbers wrap around at 2^31. With larger batches,
-    /// a batch could get the same sequence numbers as one of the previous five batches, and the leader would discard
-    /// the batch as a duplicate.
+    /// The maximum number of offsets that one batch covers.
+    ///
+    /// Each offset uses up one producer sequence number, and sequence numbers wrap around at 2^31. The leader detects
+    /// duplicates by comparing a batch's sequence numbers with the producer's previous five batches. With much larger
+    /// batches, the numbers could repeat within five batches, and the leader would discard a new batch as a duplicate.
     private static let batchOffsetsMax: Int64 = 1 << 28
 
-    /// The number of committed records that `add(_:)` has accepted for the restored log.
+    /// The number of committed records that have been added to this rewriter for the restored log. See `add(_:)`.
     package private(set) var recordCount: Int64 = 0
     private let producerID: ProducerID
     private let keepsOffsets: Bool
     private let cut: Range<Offset>
-    /// The end offset of the restored log once it contains all batches that `takeBatches` has returned so far.
+    /// The offset at which the next batch from `takeBatches` will start in the restored log.
     private var written: Offset
     private var pending: [Record] = []
     /// The consumer groups whose committed offset has not been translated to the restored log yet, because the offset
@@ -44,11 +47,12 @@ package struct PartitionRewriter: Sendable {
     private var waitingGroups: [(group: Identifier, offset: GroupOffset)]
     private var translated: [Identifier: GroupOffset] = [:]
 
-    /// Creates the rewriter for one partition. `cut` is the range of backed-up offsets to restore, and `groups` has the
-    /// offsets that consumer groups have committed for the partition.
+    /// Creates the rewriter that restores one partition from a backup.
     ///
     /// - Parameters:
-    ///   - keepsOffsets: Whether the records keep their offsets. Otherwise they are numbered from 0 without gaps.
+    ///   - cut: The range of offsets to restore.
+    ///   - groups: The offsets that consumer groups have committed for the partition.
+    ///   - keepsOffsets: If true, the records keep their offsets. If false, they are numbered from 0 without gaps.
     ///   - written: The current end offset of the target log. Records before this offset are not written again.
     package init(
         _ cut: Range<Offset>, groups: [Identifier: GroupOffset], producerID: ProducerID,
@@ -74,8 +78,8 @@ package struct PartitionRewriter: Sendable {
         return offsets
     }
 
-    /// Adds the next committed record. Returns the record's offset in the new log, or nil if the record precedes the
-    /// log start offset.
+    /// Adds the next committed record from the backup, and returns the record's offset in the restored log. If the
+    /// record is below the offset range to restore, the method skips the record and returns nil.
     package mutating func add(_ record: Record) -> Offset? {
         guard record.offset >= cut.lowerBound else { return nil }
         let offset = keepsOffsets ? record.offset : Offset(recordCount)

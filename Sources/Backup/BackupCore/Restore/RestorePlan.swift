@@ -22,11 +22,11 @@ package struct RestorePlan: Sendable {
     /// The amount that is added to each leader epoch, so that the new epoch exceeds any epoch that clients may have
     /// seen since the restore point.
     static let epochIncrease: Int32 = 1_000
-    /// The step by which the restore raises the leader epochs of a tiered topic that keeps using its remote segments in
-    /// the source cluster's bucket.
+    /// The step by which a restore raises the leader epochs of a tiered topic. The step applies if the restored topic
+    /// reads remote segments from the original cluster's bucket.
     ///
-    /// The source cluster may still be running, and each of its elections increases its own leader epoch. The step is
-    /// large so that the source cluster's epochs stay below the restored cluster's epochs.
+    /// The original cluster may still be running, so its leader epochs may keep growing. The large step keeps the
+    /// restored cluster's epochs above the original cluster's epochs.
     private static let attachedEpochStep: Int64 = 100_000
     /// The gap between the highest producer ID in the backup and the first producer ID that the restored cluster
     /// allocates. The gap also skips the IDs of producers that have no batch in the backup.
@@ -52,12 +52,15 @@ package struct RestorePlan: Sendable {
 
     /// Plans the restore of `point` to a new cluster.
     ///
+    /// A restored tiered topic can be *attached*, which means that it keeps using its remote segments in the source
+    /// cluster's bucket (docs/design/backup.md).
+    ///
     /// - Parameter brokers: The brokers of the new cluster, at least one.
     /// - Parameter replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. In
     ///   both cases, the factor is limited to the number of brokers.
-    /// - Parameter attachedEpochs: The topics that keep using their remote segments in the source cluster's bucket
-    ///   (docs/design/backup.md). Each value is the leader epoch of the batches that the restore adds to the topic (see
-    ///   `firstEpoch`). The topic's first leaders use the next epoch.
+    /// - Parameter attachedEpochs: One leader epoch for each attached topic (see `firstEpoch`). Batches that the
+    ///   restore generates, such as transaction markers, get this epoch. The topic's leaders in the new cluster start
+    ///   at the next epoch.
     package init(
         _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
         attachedEpochs: [Identifier: LeaderEpoch] = [:]
@@ -89,17 +92,18 @@ package struct RestorePlan: Sendable {
         try addOffsetsTopic(replicationFactor: replicationFactor ?? Self.offsetsReplicationFactor)
     }
 
-    /// Returns the first leader epoch of a restored topic that keeps using its remote segments in the source cluster's
-    /// bucket. Returns nil if the epoch would exceed half of `Int32.max`.
+    /// Returns the first leader epoch for a restored tiered topic. The topic keeps using its remote segments in the
+    /// source cluster's bucket, so the new epoch must be above the epochs of these segments.
     ///
-    /// The result is the restore point's highest epoch plus a positive multiple of 100,000 (`attachedEpochStep`). The
-    /// method chooses the smallest multiple that puts the result more than 50,000 above `lastStoredEpoch`.
+    /// The method starts at the highest leader epoch of `partitions`, and adds 100,000 (`attachedEpochStep`). It keeps
+    /// adding 100,000 until the result is more than 50,000 above `lastStoredEpoch`.
     ///
     /// Each node computes the epoch independently. If the source cluster is still electing leaders, the nodes can see
-    /// slightly different values of `lastStoredEpoch`. The coarse rounding lets them reach the same result anyway.
+    /// slightly different values of `lastStoredEpoch`. The large steps let the nodes reach the same result anyway.
     ///
     /// - Parameter lastStoredEpoch: The highest epoch of the topic's segments in the bucket, including segments that a
     ///   previously restored cluster has uploaded.
+    /// - Returns: The epoch, or nil if the epoch would exceed half of `Int32.max`.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {

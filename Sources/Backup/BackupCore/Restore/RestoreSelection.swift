@@ -5,14 +5,14 @@ package import Model
 package struct ObjectDamage: Sendable {
     package let object: ObjectName
     package let error: BackupError
-    /// The logs that had batches in the unreadable part of the backup object. The value is nil if the object's table of
-    /// contents (its manifest) is unavailable.
+    /// The IDs of the partition logs that are affected by the damage, because their record batches were in the
+    /// unreadable part of the backup object. The value is nil if the object's table of contents is unavailable.
     let logs: Set<LogID>?
     /// The topics that had record batches in the unreadable part of the backup object, in ascending order. The value is
     /// nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// For each log that had batches in the unreadable part of `object`, how far the backup had copied that log just
-    /// after it wrote `object`. A log has no entry if that information is unavailable.
+    /// How far the backup had copied each log when it wrote `object`. The dictionary covers only the logs that have
+    /// batches in the unreadable part of `object`. A log has no entry if its progress is unknown.
     fileprivate let progress: [LogID: LogProgress]
 
     /// Creates the description of a backup object that is missing or corrupt.
@@ -49,11 +49,11 @@ package struct LostRange: Sendable {
         "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
     }
 
-    /// Returns placeholder batches for the offsets of this range, whose records cannot be restored. The restore writes
-    /// these batches to the log. They include an abort marker for each transaction in `open`.
+    /// Returns the placeholder batches that the restore writes in place of this range's lost records.
     ///
-    /// Each marker takes up one offset. If this range has too few offsets for all markers, the method omits the markers
-    /// of the transactions that are known to continue after the range.
+    /// The batches normally include an abort marker for each transaction in `open`. Each marker takes up one offset, so
+    /// the range may be too short for all markers. In that case, a transaction gets no marker if it is known to be
+    /// still open after the range.
     ///
     /// - Parameter open: The transactions that are open at the start of this range.
     package func replacementBatches(
@@ -87,10 +87,11 @@ package struct RestoreSelection: Sendable {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The length of the list `damages` at the time when the restore last read batches of this log.
+        /// The number of entries that `damages`, the list of damaged backup objects, had when the restore last read
+        /// batches of this log.
         ///
-        /// If the restore finds a gap in this log, it must determine which damaged backup objects may have held the
-        /// missing offsets. Only the entries of `damages` from this index on are candidates.
+        /// If the log's next batches follow an offset gap, the missing records must have been in an object that was
+        /// added to the list afterwards. These objects are `damages[damageCount...]`.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -116,7 +117,7 @@ package struct RestoreSelection: Sendable {
         }
     }
 
-    /// Returns true if a chunk has offsets that the restore still needs.
+    /// Returns true if the restore still needs any of the record batches in `chunk`.
     package func needs(_ chunk: ObjectManifest.Chunk) -> Bool {
         logs[chunk.log].map { $0.partition.needs(chunk, from: $0.next) } ?? false
     }
@@ -133,9 +134,11 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // `damages` lists the damaged backup objects in order. Whenever a chunk of a log is read, remember how many
-        // damaged objects came before that chunk. These objects cannot explain a later gap in the log. Do not count
-        // `object` itself, because its corrupt part can come after the chunk.
+        // If offsets are missing from a log, the restore reports which damaged backup object may have held them. Only
+        // objects since the log's last readable chunk are candidates. For each chunk, the loop therefore stores how
+        // many entries of `damages` are too old to be candidates.
+        //
+        // `object` itself stays a candidate, because it can have both readable and corrupt chunks.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

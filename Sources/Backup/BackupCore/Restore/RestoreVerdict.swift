@@ -2,12 +2,17 @@ internal import InternalRecords
 package import Model
 internal import TextFormats
 
-/// The predicted result of restoring one restore point. The prediction lists the topics that would be restored, and the
-/// lost records, which an earlier restore point had but this restore point lacks. The commands `restore`, `backup list`
-/// and `backup verify` all print this prediction.
+/// A prediction of the result of restoring one restore point. The prediction lists the restored topics and the lost
+/// records. The commands `restore`, `backup list` and `backup verify` all print this prediction.
 ///
-/// Records count as lost if their topic has disappeared, if their log was truncated, or if they were deleted before the
-/// topic's retention had expired. Records that regular retention or compaction has removed do not count as lost.
+/// An earlier restore point can contain records that this restore point lacks. Such a record counts as lost in these
+/// cases:
+///
+/// - The record's topic has disappeared.
+/// - The record's log was truncated.
+/// - The record was deleted before the topic's retention had expired.
+///
+/// A record does not count as lost if regular retention or compaction has removed it.
 package struct RestoreVerdict: Sendable {
     /// A topic that the restore creates.
     package struct Topic: Equatable, Sendable {
@@ -22,8 +27,8 @@ package struct RestoreVerdict: Sendable {
     package struct Gap: Sendable {
         package let partition: TopicPartition
         package let offsets: Range<Offset>
-        /// The time of an earlier restore point from which some of the skipped records can still be restored, or nil if
-        /// there is no such restore point.
+        /// The time of an earlier restore point that contains some of the records at `offsets`, or nil if there is no
+        /// such restore point.
         package let earlierTime: Timestamp?
     }
 
@@ -44,8 +49,8 @@ package struct RestoreVerdict: Sendable {
         }
     }
 
-    /// The topics that the restore creates. Here, each `offsetCount` still includes the offsets that are missing from
-    /// the backup (`gaps` and `lostRanges`).
+    /// The topics that the restore creates. Each topic's `offsetCount` counts all of its offsets, even the offsets that
+    /// are missing from the backup (`gaps` and `lostRanges`).
     private let wholeTopics: [Topic]
     /// The offset ranges that the backup has skipped because the source cluster could not serve them, in ascending
     /// order.
@@ -53,13 +58,13 @@ package struct RestoreVerdict: Sendable {
     /// The events in which the source cluster lost records before the restore point, oldest first. The operator must
     /// accept each loss with `--accept-loss` before a restore.
     package let losses: [BackupTimeline.Event]
-    /// The occasions on which normal retention removed more than half of a topic's offsets between two restore points.
-    /// These deletions do not count as data loss, so they do not stop a restore.
+    /// The large deletions by normal retention. A deletion is large if it has removed more than half of a topic's
+    /// offsets between two restore points. These deletions do not count as data loss, so they do not stop a restore.
     package let largeRetentionDeletions: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this restore point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
-    /// The topics whose `retention.ms` has elapsed since the restore point, so that a restored cluster deletes all
-    /// their records.
+    /// The topics whose records have all expired, because the restore point is older than the topic's `retention.ms`. A
+    /// restored cluster would delete these records.
     package let expiredTopics: [Identifier]
     /// The offsets that are lost because backup objects are damaged. The list covers only the objects that the caller
     /// has read.
@@ -69,8 +74,10 @@ package struct RestoreVerdict: Sendable {
     package var warnings: [String]
 
     /// The topics that have lost records, in ascending order. The operator must accept the loss in each of these topics
-    /// with `--accept-loss`. An empty name stands for older losses whose details were dropped because the
-    /// `BackupTimeline` reached its size limit.
+    /// with `--accept-loss`.
+    ///
+    /// The list can contain an empty name, which stands for old losses in unknown topics. The backup drops the details
+    /// of old losses when its event history (`BackupTimeline`) reaches its size limit.
     package var topicsWithLosses: [Identifier] {
         let unread = unreadPartitions.filter { !$0.unread.wasEmpty }.map(\.partition.topic)
         let selected = unread.filter { selection?.contains($0) ?? true }

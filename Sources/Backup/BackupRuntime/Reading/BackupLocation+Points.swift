@@ -107,13 +107,12 @@ extension BackupLocation {
         }
     }
 
-    /// Finds the newest restore point at or before `time`. The method searches the newest backup chain in `chains`. If
-    /// that chain has no such restore point, the method calls itself with the older chains.
+    /// Finds the newest restore point at or before `time`. The method searches `chains` recursively, from newest to
+    /// oldest. Each chain is a full backup with its increments.
     ///
     /// - Parameters:
-    ///   - laterPoint: The time of the oldest restore point in the chains that were already searched, if there is one.
-    ///   - laterDamage: The read error of an already searched chain, if that error left the chain without a readable
-    ///     restore point.
+    ///   - laterPoint: The time of the oldest restore point that the search has seen so far, or nil.
+    ///   - laterDamage: The error from a previously searched chain in which no restore point could be read, or nil.
     private func findPoint(
         at time: Timestamp?, in chains: ArraySlice<ChainListing>, laterPoint: Timestamp?,
         laterDamage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
@@ -131,8 +130,9 @@ extension BackupLocation {
                     at: time, in: chains.dropLast(), laterPoint: first ?? laterPoint,
                     laterDamage: first == nil ? damage ?? laterDamage : nil, then: then)
             }
-            // A backup object after the newest readable restore point is damaged. Fail if that object may hold the
-            // requested restore point.
+            // `newest` is the time of the newest readable restore point. If a later backup object is damaged, that
+            // object may hold a newer restore point. In that case, fail if the caller has requested the latest restore
+            // point or a time after `newest`.
             if let error = damage ?? laterDamage, time.map({ $0 > newest }) ?? true {
                 return then(.failure(error.naming(nearestPoint: newest)))
             }
@@ -149,12 +149,13 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if the requested `time` is ambiguous. Suppose that the backup's clock was set back after the restore point
-    /// `found` was taken. The clock may then have shown `time` twice, so that `time` could also mean a later restore
-    /// point. The backup cannot determine which clock setting was correct, so the error names both restore points.
+    /// Checks that the requested `time` selects only one restore point, namely `found`.
     ///
-    /// - Parameter head: The manifest of the newest backup object to consider. The method examines the clock changes up
-    ///   to this object, from newest to oldest.
+    /// If the backup's clock was set back, the same `time` can have occurred twice. `time` then selects both `found`
+    /// and a later restore point. In that case, this method fails with an error that names both restore points.
+    ///
+    /// - Parameter head: The manifest of the newest backup object to check. The method works backwards from this
+    ///   object.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>
@@ -277,12 +278,13 @@ extension BackupLocation {
         explain(error, at: lost.damage.object, then: then)
     }
 
-    /// Finds the newest restore point at or before `time`, with a binary search over the backup objects in `range`. The
-    /// search fails if the object that follows the found object is damaged, because the damaged object may hold the
-    /// requested restore point.
+    /// Finds the newest restore point at or before `time`, with a binary search over the backup objects in `range`.
     ///
-    /// - Parameter key: The field of each object's manifest that is compared with `time`. The field must increase
-    ///   within `range`.
+    /// The search fails if the object directly after the best match is damaged, because the damaged object might hold a
+    /// better match. A match at exactly `time` is accepted despite such damage.
+    ///
+    /// - Parameter key: The timestamp field of an object's manifest that is compared with `time`. The values of this
+    ///   field must ascend within `range`.
     private func search(
         _ chain: ChainListing, for time: Timestamp,
         by key: KeyPath<ObjectManifest, Timestamp> = \.newestPointTime,

@@ -21,15 +21,14 @@ extension RestoreVerdict {
 }
 
 extension BackupLocation {
-    /// Predicts which records would be lost in a restore of all topics from the restore point `source`. The backup and
-    /// restore commands both call this method, so their predictions agree. A restore of individual topics does not use
-    /// this method (docs/design/backup.md).
+    /// Predicts which records would be lost if all topics were restored from the restore point `source`. The backup and
+    /// restore commands both call this method, so their predictions agree (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - readsRecords: True to read all records, which is the only way to detect corrupt records in the backup. If
-    ///     false, the method reports only the records that are lost because a backup object is missing.
-    ///   - starts: The first offset that the restore reads from the backup, for each log whose older records stay in
-    ///     tiered storage.
+    ///   - readsRecords: True to read all records in order to detect corruption. If false, the method detects only
+    ///     missing backup objects.
+    ///   - starts: The offsets at which the restore of the tiered logs starts. The records below these offsets stay in
+    ///     tiered storage, and are not read from the backup.
     ///   - onProgress: Receives the size in bytes of each backup object that has been read.
     package func verdict(
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],

@@ -8,17 +8,16 @@ package struct ChainListing: Sendable {
     package let number: Int64
     /// The sequence numbers of the objects in this backup chain (a full backup and its increments), in ascending order.
     ///
-    /// A separate `backup-end-*` object records the sequence number of the object with the newest restore point. The
-    /// list includes that number even if the object itself has been lost. This ensures that code that reads the chain
-    /// tries to load the lost object, and reports it as missing.
+    /// The last number can belong to a lost object. That happens if the chain's `backup-end-*` marker points past the
+    /// last object that still exists. The number is included so that readers try to load the lost object and report it
+    /// as missing.
     package fileprivate(set) var sequences: [Int64] = []
     /// The size in bytes of each backup object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first backup object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
-    /// The names of the backup objects to which this chain's end pointers refer, in ascending order. An end pointer is
-    /// a small `backup-end-*` object. The backup writes an end pointer to record which object holds the newest restore
-    /// point.
+    /// The targets of the `backup-end-*` objects, in ascending order. A `backup-end-*` object is a small pointer to the
+    /// backup object that held the newest restore point when the pointer was written.
     fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }
@@ -43,14 +42,17 @@ package struct ChainListing: Sendable {
     }
 }
 
-/// A manifest together with the requested chunks of its backup object.
+/// The parts of a backup object that have been read into memory: the manifest (the object's table of contents), and the
+/// requested chunks of record batches.
 package struct LoadedObject: Sendable {
     package let manifest: ObjectManifest
     package fileprivate(set) var chunks: [LogChunk] = []
-    /// The errors of the requested chunks that are corrupt, by index. `chunks` omits the corrupt chunks.
+    /// Maps the index of each corrupt chunk of record batches to its error. Only the requested chunks are checked. A
+    /// corrupt chunk does not appear in `chunks`.
     fileprivate(set) var corruptChunks: [Int: BackupError] = [:]
 
-    /// The error of the corrupt chunk with the lowest index, or nil if none of the requested chunks is corrupt.
+    /// The error for the first corrupt chunk of record batches in this backup object, or nil if all requested chunks
+    /// are intact.
     var damage: BackupError? { corruptChunks.min { $0.key < $1.key }?.value }
 }
 
@@ -129,9 +131,9 @@ package struct BackupLocation: Sendable {
     /// even if only that object remains.
     package func listChains(then: @escaping Completion<[ChainListing]>) {
         var chains: [Int64: ChainListing] = [:]
-        // List the end pointers (`backup-end-*`) first, and the backup objects second. An end pointer names the object
-        // with a chain's newest restore point, and is written after that object. In the opposite order, a running
-        // backup could write both between the two listings, and the new object would appear to be missing.
+        // List the `backup-end-*` pointers before the data objects. A running backup first writes a data object, and
+        // then a pointer to that object. If the pointers were listed last, a new pointer could refer to an object that
+        // was written after the data objects were listed. That object would wrongly appear to be missing.
         list(prefix: ObjectName.endPointerPrefix) { object in
             guard let name = ObjectName(endPointerKey: object.key) else { return }
             chains[name.chain, default: ChainListing(number: name.chain)].endPointers.append(name)
@@ -177,8 +179,11 @@ package struct BackupLocation: Sendable {
         }
     }
 
-    /// Reads a backup object's manifest and the chunks that `filter` selects, and checks their checksums. A corrupt
-    /// manifest is a failure, whereas a corrupt chunk is reported in the result.
+    /// Reads a backup object's manifest (its table of contents) and the chunks of record batches that `filter` selects,
+    /// and verifies their checksums.
+    ///
+    /// If the manifest is corrupt, the call fails. If only chunks are corrupt, the call succeeds and lists them in
+    /// `LoadedObject.corruptChunks`.
     package func load(
         _ name: ObjectName, chunks filter: @escaping ChunkFilter = { _ in false },
         then: @escaping Completion<LoadedObject>

@@ -26,19 +26,19 @@ package struct ScannedObject: Sendable {
 /// Reads consecutive objects of a backup chain (a full backup and its increments) in order, and downloads the next
 /// objects in advance (docs/design/backup.md). Restores and `backup verify` both use this type.
 ///
-/// If a restore needs records from a damaged object, the scan calls `acceptsLoss`, and fails if the result is false.
-/// The scan skips all other damaged objects.
+/// The scan normally skips a damaged object. If a restore needs records from that object, the scan continues only if
+/// `acceptsLoss` returns true.
 ///
-/// The scan also checks that no offsets are missing between one object and the next. This check needs the state of all
-/// backed-up logs (`BackupState`), which only *checkpoint* objects store in full. The scan therefore first reads the
-/// metadata of the objects from the preceding checkpoint up to the first requested object.
+/// The scan also checks that no offsets are missing between objects. This check needs the state of all backed-up logs
+/// (`BackupState`). Only some objects, called *checkpoints*, store that state in full. To rebuild the state, the scan
+/// starts reading metadata at the checkpoint that precedes the requested objects.
 package final class ObjectScan {
     /// The limits on the number and total size of the backup objects that are read ahead. A single object may exceed
     /// the size limit.
     private static let readAheadCountMax = 16
     private static let readAheadBytesMax: Int64 = 96 << 20
 
-    /// Whether the scan also checks the record batches of the chunks that it reads.
+    /// True if the scan also validates the individual record batches that it reads from the backup objects.
     var checksBatches = false
     /// The ID of the backup chain (a full backup and its increments) that is being scanned. The scan treats an object
     /// with a different ID as corrupt.
@@ -49,8 +49,8 @@ package final class ObjectScan {
     /// A predicate that receives a range of offsets that is lost because of a damaged backup object. The predicate
     /// returns true if the scan may continue without these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
-    /// The checker that verifies that the backup contains all offsets of every restore point. So far, the checker has
-    /// seen only the backup objects that this scan has already returned.
+    /// Checks that the backup contains all offsets that its restore points need. The scan updates this value each time
+    /// it returns a backup object.
     private(set) var coverage = OffsetCoverage()
     private(set) var damages: [ObjectDamage] = []
     private let range: Range<Int64>
@@ -61,8 +61,8 @@ package final class ObjectScan {
     private var remaining: ArraySlice<Int64>
     private var unrequested: ArraySlice<Int64>
     private var expectedSequence: Int64
-    /// The backup objects with a missing or unreadable manifest that the scan has passed since the last readable
-    /// object.
+    /// The backup objects that the scan has skipped since the last readable object. Each of these objects is missing,
+    /// or has an unreadable manifest (table of contents).
     private var unreadable: [ObjectDamage] = []
     private var readAheadBytes: Int64 = 0
     private var loaded: [Int64: Result<LoadedObject, BackupError>] = [:]
@@ -160,11 +160,10 @@ package final class ObjectScan {
 
     // MARK: Damage
 
-    /// Adds entries to `unreadable` for the backup objects in `expectedSequence..<sequence`, which the object store
-    /// does not list.
+    /// Adds the missing backup objects in `expectedSequence..<sequence` to `unreadable`.
     ///
-    /// The last missing object gets one entry, and all earlier missing objects share another entry. The last missing
-    /// object is kept separate because its manifest can be recovered: the next object holds a copy of that manifest.
+    /// The last missing object gets its own entry, because its table of contents can still be recovered from a copy in
+    /// the next object. All other missing objects share one entry.
     private func noteMissingObjects(before sequence: Int64) {
         defer { expectedSequence = sequence + 1 }
         guard expectedSequence < sequence else { return }

@@ -8,11 +8,13 @@ internal import ProducerState
 internal import Records
 internal import TextFormats
 
-/// The restore of one node's partition logs (docs/design/backup.md). The restore blocks its event loop on disk I/O,
-/// while the threads of the object store client read ahead.
+/// Restores one node's partition logs from a backup (docs/design/backup.md).
 ///
-/// As the last step, the caller formats the node's log directories with the cluster metadata from the `RestorePlan`. A
-/// node cannot use the directories before that step.
+/// Disk I/O is synchronous and blocks the restore's event loop. Downloads continue in the meantime, because the object
+/// store client has its own threads.
+///
+/// After the logs are restored, the caller must format the log directories with the cluster metadata from the
+/// `RestorePlan`. A node cannot use unformatted directories.
 package final class NodeRestore {
     /// A log that the node stores.
     private struct Replica {
@@ -38,8 +40,11 @@ package final class NodeRestore {
     private var replicas: [LogID: Replica] = [:]
     private var locks: [any DirectoryLock] = []
     private var bytesSinceCheckpoint: Int64 = 0
-    /// The sequence number of the first backup object that this restore has not applied completely, because the object
-    /// is damaged or has batches beyond the restore point. If the restore is run again, it starts at this object.
+    /// The sequence number of the first backup object that has not been restored completely. If the restore is run
+    /// again, it resumes at this object.
+    ///
+    /// An object is not restored completely if it is damaged, or if some of its batches are newer than the restore
+    /// point.
     private var firstUnfinishedObject: Int64?
     /// For each log, the first offset that could not be restored because a backup object is damaged. If the operator
     /// runs the restore again, the new run starts at this offset, in case the object has been repaired.
@@ -81,8 +86,8 @@ package final class NodeRestore {
             if let log = stored.logs[name], log.id == partition.source?.id {
                 progress.logs[name] = log
             } else if let id = partition.source?.id, id < stored.nextLogID {
-                // The saved progress comes from an earlier run, which did not restore this partition to this node. The
-                // backup objects that the earlier run has already read may contain batches of this partition. Start
+                // The restore is resuming an earlier run, but the saved progress does not cover this partition. The
+                // earlier run may thus have skipped the partition's batches in the backup objects that it read. Start
                 // again at the first object, so that these batches are restored.
                 progress.nextSequence = 0
             }
@@ -184,9 +189,9 @@ package final class NodeRestore {
             let end = progress.logs[partition.name.description]?.end ?? .zero
             let replica = try open(partition, durableEnd: end, segmentSizes[partition.name.topic])
             replicas[source.id] = replica
-            // Truncate the log to the end offset that an earlier run of the restore has saved as its progress. Beyond
-            // that offset, the log can have unsynced batches, and transaction markers that were written for an older
-            // restore point.
+            // An earlier run of the restore may have written to this log. Keep only the part that the progress file
+            // records as restored. The rest may not have been synced to disk. It may also contain transaction markers
+            // that are valid only for the restore point of the earlier run.
             try replica.log.truncate(to: end, now: now)
             let start = source.cut.offsets.lowerBound
             if let state = localStarts[source.id], replica.log.logEndOffset < state.offset {

@@ -24,7 +24,8 @@ struct RestoreProgress {
     let layout: String
     /// The sequence number of the backup object that holds the restore point.
     var pointSequence: Int64
-    /// The sequence number of the first backup object that may have batches that are not restored yet.
+    /// The sequence number of the backup object at which a resumed restore continues. All earlier objects have been
+    /// restored completely.
     var nextSequence: Int64 = 0
     /// The backup's next log ID at the restore point. Logs with this ID or a higher ID were first copied after the
     /// restore point.

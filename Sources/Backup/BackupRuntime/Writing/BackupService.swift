@@ -3,16 +3,19 @@ package import ClientRuntime
 internal import Model
 internal import Ports
 
-/// A running backup. The service continues the newest backup chain in a location, and applies the retention period
-/// (docs/design/backup.md).
+/// The service that runs a backup and deletes expired backup data (docs/design/backup.md). A backup consists of
+/// *chains*. Each chain is a full backup and its increments.
 ///
-/// When the first restore point of the current chain is as old as the retention period, the older chains are deleted
-/// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
-/// period without restore points. A new chain also starts if an object of the current chain is damaged.
+/// Once the current chain covers the whole retention period, the service deletes the older chains and starts a new
+/// chain. Until the new chain has its first restore point, the service writes to both chains. This overlap avoids a
+/// period without restore points.
+///
+/// The service also starts a new chain if an object of the current chain is damaged.
 package final class BackupService {
-    /// The upper limit of the exponential backoff with which the service replaces damaged backup chains. Each new chain
-    /// copies the whole cluster. Without the backoff, an object store that damages every chain would cause a constant
-    /// load on the cluster.
+    /// The maximum delay before the service replaces a damaged backup with a new full backup.
+    ///
+    /// The delay grows exponentially with each replacement. Without the delay, a faulty object store could make the
+    /// service copy the whole cluster again and again.
     private static let chainReplacementDelayMax = Duration.hours(1)
 
     private let context: ChainWriter.Context
@@ -20,7 +23,8 @@ package final class BackupService {
         didSet { context.writerCount = writers.count }
     }
     private var auditors: [Int64: ChainAuditor] = [:]
-    /// The highest backup chain number that exists or has been started.
+    /// The number of the newest backup chain, even if that chain has only just been started. A chain is a full backup
+    /// with its incremental backups.
     private var newestChain: Int64 = 0
     private var chainReplacementCount = 0
     private var nextChainReplacementTime = Instant.zero
@@ -91,10 +95,10 @@ package final class BackupService {
         var damage: ObjectDamage?
     }
 
-    /// Resumes writing the last backup chain in `chains`. A chain is a full backup and the increments that follow it.
-    /// If the last chain has no restore point yet, this method also resumes the preceding chain.
+    /// Resumes an existing backup. Each element of `chains` is a full backup with its incremental backups.
     ///
-    /// If a chain is damaged, the method does not resume that chain or any older chain.
+    /// The method resumes the newest chain. If that chain has no restore point yet, the method also resumes the
+    /// preceding chain. It never resumes a damaged chain, or a chain that is older than a damaged chain.
     private func resume(_ chains: ArraySlice<ChainListing>, _ earlier: Resumption) {
         guard let chain = chains.last, context.newestPoint == nil else { return start(earlier) }
         var found = earlier
@@ -124,12 +128,11 @@ package final class BackupService {
         }
     }
 
-    /// Handles a backup chain (a full backup and its increments) that is too damaged to be resumed. The backup will
-    /// start a new chain instead.
+    /// Loads the newest intact restore point of a damaged backup `chain` (a full backup and its increments). If `chain`
+    /// has no intact restore point, the search continues in the older `chains`.
     ///
-    /// This method loads the newest intact restore point of the damaged `chain`. The new chain inherits that restore
-    /// point's event history (`BackupTimeline`), so that earlier data losses are still reported. If `chain` has no
-    /// intact restore point, the method looks for a restore point in the older `chains`.
+    /// The backup cannot resume a damaged chain, so it will start a new chain. The new chain copies the history of
+    /// events from the loaded restore point, so that earlier data losses are still reported.
     private func resume(
         _ chains: ArraySlice<ChainListing>, _ found: Resumption,
         afterLastPointOf chain: ChainListing
@@ -177,7 +180,8 @@ package final class BackupService {
 
     // MARK: Chains
 
-    /// Starts the backup chain that follows `chain`, unless that chain has been started already.
+    /// Starts a new backup chain (a full backup and its increments) with the number `chain + 1`. Does nothing if a
+    /// chain with that number has already been started.
     private func startChain(after chain: Int64, clusterID: String) {
         guard chain == newestChain else { return }
         guard chain < ObjectName.chainMax else {
@@ -228,9 +232,9 @@ package final class BackupService {
         case .failed(let error):
             context.onEvent(.retrying(BackupError("The backup cannot be verified. \(error)")))
         case .damaged(let name, let error):
-            // A new backup chain will replace the damaged chain. If the damaged chain has restore points, keep writing
-            // to it until the new chain has a restore point too. The damaged chain can still restore all records
-            // outside the damaged object.
+            // An object of this backup chain (a full backup and its increments) is damaged, so start a new chain. The
+            // records in the old chain's other objects can still be restored. Therefore, if the old chain has a restore
+            // point, keep writing to it until the new chain has a restore point too.
             if !writer.hasPoint { stopChain(name.chain) }
             report(error, at: name) { [self] in
                 let time = max(nextChainReplacementTime, location.loop.now)
@@ -280,13 +284,14 @@ package final class BackupService {
         }
     }
 
-    /// Finds the older backup chains that can be deleted. A chain is one full backup and its incremental backups. The
-    /// result omits a chain that has the only backup of records that the cluster currently cannot serve.
+    /// Finds the older backup chains that can be deleted. A chain is one full backup and its incremental backups. Two
+    /// rules prevent data loss:
     ///
-    /// If the current chain is damaged, the older chains may have the only usable restore points. So this method first
-    /// verifies the current chain, and fails if it finds damage.
+    /// - If records have become unreadable in the cluster, an older chain may hold their only copy. That chain is kept.
+    /// - If the current chain is damaged, the older chains may have the only usable restore points. This method
+    ///   therefore verifies the current chain, and fails if it finds damage.
     ///
-    /// - Parameter point: The last object of the current chain that this method verifies.
+    /// - Parameter point: The last object of the current chain that this method must verify.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {

@@ -8,7 +8,8 @@ internal import Ports
 /// objects again. It also checks one page of the object store's key listing for missing or changed objects.
 final class ChainAuditor {
     enum Finding {
-        /// All backup objects up to and including the object with this manifest are intact.
+        /// A backup object and all objects before it are intact. The associated value is that object's manifest (its
+        /// table of contents).
         case verified(ObjectManifest)
         /// A backup object is missing or corrupt. The verification of the backup stops after this finding.
         case damaged(ObjectName, BackupError)
@@ -36,7 +37,8 @@ final class ChainAuditor {
     private let chain: Int64
     private let chainID: UUID
     private let interval: Duration
-    /// The sequence number up to which an earlier run of the backup process has verified the backup chain's objects.
+    /// The progress of the verification before the backup process last restarted. The backup objects up to this
+    /// sequence number were already verified at that time.
     private let verifiedEarlier: Int64
     private let lastStored: () -> Int64
     private var onFinding: ((Finding) -> Void)?

@@ -22,10 +22,12 @@ extension ChainWriter {
         var chains: Set<Int64> = []
         /// The number of running writers.
         var writerCount = 0
-        /// Messages for the user about guarantees that the store lacks, or nil until the store has been checked.
+        /// Warnings for the user if the object store lacks a feature that the backup relies on, such as conditional
+        /// writes. The value is nil until `checkStore` has tested the object store.
         private(set) var storeWarnings: [String]?
         private var reportedOmissions: [String] = []
-        /// True if the last attempt to delete outdated end pointers (the `backup-end-*` objects) has failed.
+        /// True if the last attempt to delete the outdated `backup-end-*` objects has failed. The backup writes these
+        /// small objects to record which restore point is the newest.
         private var hasUndeletedEndPointers = false
 
         init(
@@ -69,8 +71,11 @@ extension ChainWriter {
             }
         }
 
-        /// Reports a failure to delete outdated end pointers (the `backup-end-*` objects), unless the previous deletion
-        /// has failed too. A write-once bucket rejects every such deletion.
+        /// Reports a failure to delete outdated `backup-end-*` objects, which mark where the backup ended at an earlier
+        /// time.
+        ///
+        /// A write-once bucket rejects every such deletion. To avoid repeated messages, this method reports only the
+        /// first of several consecutive failures.
         private func report(deletionFailure: BackupError?) {
             if let deletionFailure, !hasUndeletedEndPointers {
                 let error = BackupError(
@@ -82,8 +87,8 @@ extension ChainWriter {
             hasUndeletedEndPointers = deletionFailure != nil
         }
 
-        /// Reports the data and settings that the backup cannot read. The report does not wait until the first restore
-        /// point is complete, because that can take hours.
+        /// Warns the user about the data and settings that the backup cannot read. The warning is issued immediately
+        /// instead of with the first restore point, which can take hours to complete.
         func report(omissions: [String]) {
             let all = omissions + (storeWarnings ?? [])
             if all != reportedOmissions { onEvent(.omissions(all)) }

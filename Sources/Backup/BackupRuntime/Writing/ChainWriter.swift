@@ -16,9 +16,11 @@ final class ChainWriter {
     /// The number of consecutive rounds of Fetch requests that may make no progress. At this limit, the writer stops
     /// fetching and reports a failure.
     private static let emptyFetchesMax = 5
-    /// Before it takes a restore point, the writer fetches all logs up to their high watermarks, which is called a
-    /// *pass*. The group offsets and the topic list can become outdated during a long pass. If a pass takes at least
-    /// this long, the writer therefore makes another pass, up to `passesMax` passes in total.
+    /// The duration from which a *pass* counts as slow. In a pass, the writer fetches all logs up to their high
+    /// watermarks.
+    ///
+    /// The group offsets and the topic list can become outdated during a slow pass. The writer therefore makes another
+    /// pass before it creates the restore point, up to `passesMax` passes in total.
     private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
     /// The pause before the backup reads the high watermarks again. The backup repeats the read if it cannot yet
@@ -52,12 +54,14 @@ final class ChainWriter {
         self.context = context
         self.onResult = onResult
         lastStoredSequence = session.head.name.sequence
-        // If a leader cannot serve some offsets, the backup skips these offsets after `gapDelay`. If a partition stays
-        // unreadable for `failureTimeout`, the backup leaves the whole partition out of the restore point.
+        // Two timeouts apply if a leader cannot serve some offsets of a partition:
+        // - After `gapDelay`, the backup skips these offsets and copies the rest of the partition.
+        // - After `failureTimeout`, the backup stops waiting for the partition and takes the restore point.
         //
-        // A one-time backup has only one restore point, and should save the rest of the partition. So its `gapDelay` is
-        // shorter than `failureTimeout`. A continuous backup can try again for the next restore point. Its `gapDelay`
-        // is longer, so that a brief outage of the remote storage does not make it skip offsets.
+        // For a one-time backup, make `gapDelay` the shorter timeout, so that the backup includes all readable records.
+        //
+        // For a continuous backup, make `gapDelay` the longer timeout. The backup then retries the offsets for its next
+        // restore point, so a brief outage of tiered storage leaves no gap.
         let timeout = context.configuration.failureTimeout
         self.session.gapDelay =
             context.configuration.oneTimeBackupTimeout == nil ? timeout * 2 : timeout / 2
@@ -171,15 +175,15 @@ final class ChainWriter {
         }
     }
 
-    /// Fetches every readable log up to its high watermark, and then tries to create a restore point (a consistent
-    /// state to which the backup can be restored). If the fetches were slow, the writer normally makes another pass
-    /// over the logs first (see `shortPassDuration`).
+    /// Fetches every readable log up to its high watermark, and then tries to create a restore point. A restore point
+    /// is a consistent state of the cluster that can be restored from the backup. If the fetches were slow, the writer
+    /// normally fetches the logs again before it creates the restore point (see `shortPassDuration`).
     ///
-    /// In two cases, the method creates no restore point and schedules a retry after the fetches:
+    /// In two cases, the method schedules a retry instead of creating the restore point:
     ///
-    /// - The caller has passed the error of an earlier step as `failure`.
-    /// - A partition is unreadable, and `leaveOut` does not allow omitting it from the restore point, for example
-    ///   because the partition has been failing for less than `failureTimeout`.
+    /// - An earlier step has failed, and the caller has passed its error as `failure`.
+    /// - A required partition is unreadable. `leaveOut` decides which partitions are required. For example, a partition
+    ///   is still required if it has been failing for less than `failureTimeout`.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()
@@ -403,9 +407,11 @@ final class ChainWriter {
         }
     }
 
-    /// Sends long-polling Fetch requests for the empty partitions until `deadline`, to detect their first records at
-    /// once. The method sends nothing while a second `ChainWriter` is copying the cluster for a new backup chain,
-    /// because the long-polling requests would delay the requests of that writer.
+    /// Sends long-polling Fetch requests for the empty partitions until `deadline`, so that the backup immediately
+    /// detects when a partition receives its first record.
+    ///
+    /// This method does nothing while a second `ChainWriter` is writing a new full backup. Long polling would delay the
+    /// requests of that writer.
     private func watchEmptyPartitions(until deadline: Instant) {
         guard context.writerCount == 1, context.configuration.oneTimeBackupTimeout == nil else {
             return

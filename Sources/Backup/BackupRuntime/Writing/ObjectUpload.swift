@@ -16,7 +16,7 @@ extension BackupLocation {
     /// completion of the restore point.
     private static let endPointerDeletionsMax = 4
 
-    /// The key of the object with which a backup checks that the store rejects conditional overwrites.
+    /// The key of the test object that `checkConditionalWrites` writes to the object store.
     private static let writeCheckKey = "write-check"
 
     /// Checks that the object store rejects a create-only write if the key already exists. A backup relies on this
@@ -72,8 +72,9 @@ extension BackupLocation {
                 return error.isRetriable
                     ? retry(after: failure(error)) : then(.failure(failure(error)))
             }
-            // An earlier attempt may have succeeded although its response was lost. The random salt in the backup
-            // object's header shows whether this process wrote the object.
+            // The key already exists. Either another backup process wrote the object, or an earlier attempt of this
+            // upload succeeded and its response was lost. Each object's header contains a random salt, so an identical
+            // header proves that this process wrote the object.
             read(name, 0..<Int64(ObjectCodec.prefixSize)) { found in
                 switch found {
                 case .success(let prefix) where prefix == pieces[0]: then(.success(()))
@@ -108,7 +109,8 @@ extension BackupLocation {
         retrying({
             store.write(name.endPointerKey, bytes: content, mode: .createOnly, completion: $0)
         }) { (result: Result<Void, ObjectStorageError>) in
-            // If the key exists, an earlier attempt has succeeded although its response was lost.
+            // Treat `alreadyExists` as success. That error means that an earlier try of this write has created the
+            // object, but the object store's response was lost.
             guard case .failure(let error) = result, error.kind != .alreadyExists else {
                 return deleteEndPointers(before: name) { then(.success($0.error)) }
             }

@@ -10,12 +10,14 @@ package import WireMessages
 extension SourceCluster {
     /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
     private static let resourcesPerRequest = 500
-    /// A made-up topic name that should match no ACL except a wildcard (`*`) ACL. The backup requests this topic's
-    /// metadata to test whether it is authorized to describe topics that have no ACL of their own.
+    /// A made-up topic name for testing the backup's permissions. Only a wildcard (`*`) ACL should match this name. If
+    /// the backup is authorized to describe this topic, it can also describe the real topics that have no ACL of their
+    /// own.
     private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
-    /// The time between two searches for topics that the backup is not authorized to describe. The search sends a
-    /// Metadata request that is expected to fail, and a broker warns about a client that repeats a failing request
-    /// within 40 s.
+    /// The interval between two searches for topics that the backup is not authorized to describe.
+    ///
+    /// Each search sends a Metadata request that can fail with an authorization error. A broker logs a warning if a
+    /// client repeats a failing request within 40 s. This interval is long enough to avoid that warning.
     private static let hiddenTopicsInterval = Duration.seconds(120)
     /// The maximum number of groups whose offsets are fetched concurrently.
     private static let concurrentGroupsMax = 32
@@ -25,9 +27,10 @@ extension SourceCluster {
         "unclean.leader.election.enable",
     ]
 
-    /// The name prefixes of the topic configs that the backup stores even if the topic does not set them itself, but
-    /// inherits them from a static or dynamic broker config. These configs decide which writes a topic accepts, and how
-    /// the topic stores and compacts its records.
+    /// The name prefixes of the topic configs whose inherited values are backed up too. A topic inherits a value from a
+    /// static or dynamic broker config if the topic has no override.
+    ///
+    /// These configs determine which writes a topic accepts, and how the topic stores and compacts its records.
     private static let inheritedPrefixes = [
         "compression.", "delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes",
         "message.timestamp.", "min.cleanable.dirty.ratio", "min.compaction.lag.ms",
@@ -329,9 +332,9 @@ extension SourceCluster {
                 }
                 return false
             }.compactMap { patterns[$0] }
-            // Cache `hidden`, the topics that the backup is not authorized to describe, only if all requests have
-            // succeeded. The topic names to test came from the ACLs, so a failed request for the ACLs or for the
-            // metadata can leave `hidden` incomplete.
+            // `hidden` lists the topics that the backup is not authorized to describe. Cache the list only if all
+            // requests have succeeded. The list is built from the DescribeAcls and Metadata responses, so it can be
+            // incomplete if either request has failed.
             if metadata != nil, reading.failure == nil { hiddenTopics = (loop.now, hidden) }
             finish(hidden)
         }

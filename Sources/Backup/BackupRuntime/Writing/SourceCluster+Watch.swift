@@ -9,12 +9,14 @@ extension SourceCluster {
     /// `watch` sends a long-polling Fetch request only if at least this much time remains until its deadline.
     private static let watchTimeMin = Duration.seconds(1)
 
-    /// Watches the empty `partitions` for their first records until `deadline`, with one long-polling Fetch request per
-    /// leader. A leader responds as soon as a record arrives. The backup thus knows that the partition has records,
-    /// even if the leader fails before the backup takes its next restore point.
+    /// Watches empty partitions for their first records until `deadline`, with a long-polling Fetch request to each
+    /// leader.
     ///
-    /// If a request fails, this method stops polling that leader and reports no error. The backup reports the failure
-    /// when it takes the next restore point.
+    /// A partition can receive its first record and then lose its leader, both between two restore points. Without this
+    /// method, the backup would wrongly treat that partition as still empty.
+    ///
+    /// If a request fails, this method silently stops polling that leader. The backup reports the failure when it takes
+    /// the next restore point.
     ///
     /// - Parameter onResponse: Receives the high watermarks in each response, and returns true to continue polling.
     func watch(
@@ -35,8 +37,8 @@ extension SourceCluster {
                 let ends = results.values.filter { $0.value.errorCode == .none }
                     .mapValues { Offset($0.highWatermark) }
                 let empty = led.filter { ends[$0] == .zero }
-                // If the leader throttles this client, the fetch returns early although no partition has new records.
-                // Stop polling in that case, to avoid a busy loop.
+                // Stop polling if the fetch has returned early without new records. This happens when the leader
+                // throttles this client, and fetching again would then cause a busy loop.
                 guard onResponse(ends), empty.count < led.count || loop.now - start >= wait / 2
                 else { return }
                 watch(empty, in: topology, until: deadline, onResponse: onResponse)

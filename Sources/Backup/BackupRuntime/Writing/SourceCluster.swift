@@ -36,7 +36,8 @@ package final class SourceCluster {
     let requestTimeout: Duration
     let selection: TopicSelection
     let loop: any EventLoop
-    /// The groups whose offsets the last call of `groupOffsets(in:then:)` was not allowed to read.
+    /// The groups whose committed offsets the backup is not authorized to read. `groupOffsets(in:then:)` updates this
+    /// set.
     package internal(set) var deniedGroups: Set<Identifier> = []
     /// The result of the last search for topics that the backup is not authorized to describe: the time of the search,
     /// and a text for the user about each topic or topic prefix that was found.
@@ -44,7 +45,8 @@ package final class SourceCluster {
     /// The number of partitions in the last metadata, including the partitions of topics that the topic filter
     /// excludes.
     package private(set) var listedPartitionCount = 0
-    /// The time after which a restore point no longer waits for a broker that does not respond.
+    /// How long the backup waits for an unresponsive broker. After this time, the backup takes restore points without
+    /// that broker.
     private let failureTimeout: Duration
     /// For each broker whose last request has failed, the time of the first failure since the broker last responded.
     private var failingSince: [BrokerID: Instant] = [:]
@@ -127,7 +129,7 @@ package final class SourceCluster {
     ///
     /// - The leaders in `expected` were still the leaders when this method was called. If another broker had become a
     ///   leader, that broker would have reported the change.
-    /// - Among the topics that the backup selects, no non-empty partition is missing from `expected`.
+    /// - For each topic that is being backed up, `expected` includes every partition that has records.
     package func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
             let exempt = expected.brokers.filter(isUnresponsive)
@@ -240,17 +242,17 @@ package final class SourceCluster {
         }
     }
 
-    /// Sends ListTransactions to all brokers. Returns the producers that the responses list, except the producers whose
-    /// commit or abort markers are currently being written.
+    /// Returns the transactional producers that have no commit or abort marker waiting to be written. To find them,
+    /// this method sends ListTransactions to all responsive brokers.
     package func producersWithoutPendingMarkers(
         in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void
     ) {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // If a broker's request has failed, return an empty set, because that broker could be writing markers for
-            // any producer. A broker that stays down does not keep the result empty forever: this method skips a broker
-            // that has been unresponsive for `failureTimeout`.
+            // If the request to a broker has failed, any producer could have pending markers on that broker. Return an
+            // empty set to be safe. A dead broker does not keep the result empty forever, because this method skips a
+            // broker that has been unresponsive for `failureTimeout`.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

@@ -62,8 +62,9 @@ package final class SourceFetchSession {
                 let isValid = found.errorCode == .none && found.divergingEpoch.endOffset < 0
                 knownOffsets[partition] = isValid ? found : nil
             } else if response.throttleTimeMs == 0 {
-                // An omitted partition counts as unchanged only if the response was not throttled. A leader that
-                // throttles this client also omits partitions that have changed.
+                // The response omits this partition, so the partition is unchanged and its previous result still
+                // applies. That conclusion is not valid for a throttled response, which can also omit changed
+                // partitions.
                 results[partition] = knownOffsets[partition]
                 if results[partition] == nil { handler.failed() }
             }

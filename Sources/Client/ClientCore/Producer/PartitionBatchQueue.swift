@@ -10,14 +10,15 @@ internal import Records
 /// batch that needs a retry returns to the front of the queue and blocks later batches. Brokers also check sequence
 /// numbers, so they reject an out-of-order batch rather than append it.
 final class PartitionBatchQueue {
-    /// The condition that a requested bump of the producer epoch waits for.
+    /// Specifies which batches must complete before the producer can bump its epoch.
     enum EpochBump {
         /// The epoch bump waits only until no batch is in flight. This case applies if the broker has certainly not
         /// written any of the unacknowledged batches, so that resending them with new sequence numbers creates no
         /// duplicates.
         case afterInFlightBatches
-        /// The epoch bump waits until every batch that has a sequence number has completed. Such a batch may already be
-        /// in the log, so sending the batch with a new sequence number could duplicate its records.
+        /// The producer bumps its epoch only after all batches with assigned sequence numbers have completed. An
+        /// earlier bump would give these batches new sequence numbers. If such a batch is already in the log, resending
+        /// it would then duplicate its records.
         case afterSequencedBatches
     }
 

@@ -32,8 +32,9 @@ extension Admin {
         try await topicConfigs([key], of: topics).compactMapValues { $0[key] }
     }
 
-    /// Returns the values of several settings for many topics, in a single request. The result omits the same topics
-    /// as `topicConfig`, and omits the settings that have no value.
+    /// Returns the values of several settings for many topics, in a single request. The result omits a topic if the
+    /// topic does not exist, or if the client is not authorized to describe its configuration. The result also omits
+    /// settings that have no value.
     public func topicConfigs(
         _ keys: [String], of topics: [Identifier]
     ) async throws(ClientError) -> [Identifier: [String: String]] {

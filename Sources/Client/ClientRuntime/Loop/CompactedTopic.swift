@@ -58,8 +58,8 @@ public final class CompactedTopic {
     private var readCount = 0
     private var partitionCount = 0
     private var isCheckScheduled = false
-    /// The error message once this object has failed permanently, and nil until then. The object fails permanently if
-    /// the topic is recreated, or if the topic is truncated and `discardState` is not set.
+    /// The message of the fatal error that has made this `CompactedTopic` unusable, or nil if there was no such error.
+    /// Recreating the topic is always fatal. A truncation of the topic is fatal unless `discardState` is set.
     private var invalidation: String?
     private var isClosed = false
 

@@ -1,15 +1,17 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 
-/// A check that dates, times, integers and decimals keep their values when a row is converted to a change event.
+/// Checks that dates, times, integers and decimals keep their values when a row is converted to a change event.
 ///
-/// The check is part of the comparison of a table with its topic. Comparing rows with events cannot reveal a conversion
-/// bug, because the comparison uses the same conversion code as the connector. This check needs an independent value,
-/// so it also queries the database for each checked column as a plain number (the *reference*). The check then
-/// decodes the converted value as a consumer would, and compares the result with the reference.
+/// The connector verifies a table by converting its rows again and comparing the results with the events in Kafka. That
+/// comparison alone would miss a conversion bug, because the bug would affect both sides equally.
+///
+/// This check therefore reads an independent *reference* value from the database: the column as a plain number, such as
+/// the days since 1970 for a date. It decodes the converted value as a consumer would, and compares the result with the
+/// reference.
 package struct ConversionCheck {
-    /// The unit of a column's expected value. `ConversionCheck` queries the database for the expected value as a plain
-    /// number, such as the days since 1970 for a date. It then compares that number with the value in the change event.
+    /// The unit in which the database returns a column's value as a plain number, such as days since 1970 for a date.
+    /// `ConversionCheck` compares that number with the value in the change event.
     package enum Quantity: Sendable {
         /// An integer or a decimal number.
         case number

@@ -55,9 +55,12 @@ package final class EventTable {
         }
     }
 
-    /// Reports that the connector could not put a column's database value into a change event. In a running task, the
-    /// report normally requests a comparison of the table with its topic. During such a comparison, the report marks
-    /// the table as having values that were not compared.
+    /// Reports that a change event lacks the real value of a column.
+    ///
+    /// - During normal capture, the report usually schedules a verification, which compares the table with its Kafka
+    ///   topic.
+    /// - A verification also converts rows to change events. For such an event, the report records that some of the
+    ///   table's values could not be compared.
     package func reportLostValue(_ cause: () -> String) {
         warnings.onLostValue?(name.description, cause)
     }

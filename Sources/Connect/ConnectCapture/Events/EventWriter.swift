@@ -91,8 +91,8 @@ package final class EventWriter {
     /// Reads the connector's unique ID (`WriterID`) from the stored source offset. Call this method before
     /// `identifyConnector`, which puts the ID into the headers of the change events.
     ///
-    /// To compare a table with its topic, the connector converts the table's rows to change events. These events must
-    /// carry the same ID as the events that are already in the topic.
+    /// The stored ID is needed to verify a table. The verification rebuilds change events from the table's rows, and
+    /// compares them with the events in Kafka. Both sets of events must carry the same ID.
     package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
         let key = TableCheckTracker.offsetKey
         guard let json = try offset?.json(of: key, named: key) else { return }

@@ -9,8 +9,7 @@ package final class LostValues {
     /// is kept for each table.
     package private(set) var causes: [String: String] = [:]
 
-    /// Creates the collector, and registers it with `warnings` so that it records each table that reports a lost column
-    /// value.
+    /// Creates the collector, and subscribes it to the reports of lost column values (`warnings.onLostValue`).
     package init(reportedTo warnings: TaskWarnings) {
         warnings.onLostValue = { [weak self] table, cause in
             if let self, causes[table] == nil { causes[table] = cause() }

@@ -87,9 +87,11 @@ package final class CheckRequester {
         }
     }
 
-    /// Wakes the threads that are waiting to compare a database table with its Kafka topic, if `isStreamVisible`
-    /// returns true. A comparison must wait until database queries can see every transaction that the connector task
-    /// has already read from the database's change stream.
+    /// Allows the waiting comparisons of database tables with their Kafka topics to proceed. Does nothing if
+    /// `isStreamVisible` returns false.
+    ///
+    /// A transaction can appear in the database's change stream before queries can see its changes. A comparison
+    /// queries the table, so it must wait until the streamed transactions are visible to queries.
     package func confirmVisibility(if isStreamVisible: () throws -> Bool) rethrows {
         let (requested, confirmed) = checks.withState { $0.visibility }
         guard requested > confirmed, try isStreamVisible() else { return }

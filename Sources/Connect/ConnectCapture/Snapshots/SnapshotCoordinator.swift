@@ -1,7 +1,7 @@
 package import ConnectAPI
 internal import ConnectDatabase
 
-/// The outcome of one attempt to read from the database in a change data capture (CDC) task.
+/// The result of one read from the database by a change data capture (CDC) task.
 package enum CaptureStep {
     /// The session has processed a message of the database's log or a snapshot row. `bytes` is its size.
     case handled(bytes: Int)
@@ -19,8 +19,8 @@ package protocol SnapshotPosition {
 /// One part of a snapshot, which consists of rows that are read from one consistent view of the database. The part
 /// contains either all remaining rows of the snapshot, or one chunk of an incremental snapshot.
 package protocol SnapshotPart: AnyObject {
-    /// The snapshot request to which these rows belong. The request's cursor is the position at which the reading of
-    /// the rows began.
+    /// The request for the snapshot that is being read. The request's cursor is the position at which this
+    /// `SnapshotPart` starts.
     var request: SnapshotRequest { get }
     /// A copy of `request` that resumes the snapshot after the last row that has been written. The value is nil if the
     /// snapshot has no more rows.
@@ -34,21 +34,23 @@ package protocol SnapshotPart: AnyObject {
 /// The result of an attempt to begin reading the next group of rows (`SnapshotPart`) of a snapshot.
 package enum SnapshotAttempt {
     case began(any SnapshotPart)
-    /// The snapshot rows must be read later. Either a lock was not available, or a transaction that the task has
-    /// already streamed is not yet visible to queries.
+    /// The snapshot must try again later, for one of two reasons:
+    ///
+    /// - A database lock was not available.
+    /// - The task has read a transaction from the database's change log, but queries cannot see that transaction yet.
     case postponed
     /// DDL has changed a table, so the tables must be listed again.
     case tablesChanged
     case noRowsRemain
 }
 
-/// The state that determines whether the task may write the rows that a snapshot query has read. The state depends on
-/// how far the change stream has advanced relative to that query.
+/// Whether the task can already write a snapshot query's rows to Kafka. The task must first read the database's change
+/// stream until the stream has caught up with the query.
 package enum SnapshotReadiness {
     /// The snapshot query may have seen transactions that the change stream has not delivered yet.
     case waiting
-    /// The change stream has delivered all transactions that the snapshot query has seen, so the rows can be written
-    /// now.
+    /// The snapshot rows can be written now. The change stream has caught up: it has delivered every transaction that
+    /// was visible to the snapshot query.
     case due
     /// A statement in the change stream has changed the table, so the snapshot rows must be read again.
     case obsolete
@@ -73,15 +75,20 @@ package protocol SnapshotSource: AnyObject {
     func closeConnections()
 }
 
-/// The component that merges snapshots into the stream of changes, for all databases (docs/design/capture.md). It
-/// corresponds to Debezium's `ChangeEventSourceCoordinator`.
+/// Merges table snapshots into a connector's stream of change events, like Debezium's `ChangeEventSourceCoordinator`.
+/// The connectors for all databases share this class (docs/design/capture.md).
 ///
-/// The coordinator writes the rows of a snapshot query after the events of all transactions that the query has seen,
-/// and before the events of all later transactions.
+/// The class keeps the output in this order:
+///
+/// 1. The change events of the transactions that were visible to the snapshot query.
+/// 2. The rows that the snapshot query has returned.
+/// 3. The change events of later transactions.
 package final class SnapshotCoordinator<Source: SnapshotSource> {
-    /// The state of the current `SnapshotPart`, which is a group of rows from one consistent view of the database. The
-    /// transitions are `idle` → `waiting` → `writing`. The state returns to `idle` when the rows are written or
-    /// abandoned.
+    /// The progress of the table rows that the snapshot is currently processing (a `SnapshotPart`). All these rows come
+    /// from one consistent view of the database.
+    ///
+    /// The transitions are `idle` → `waiting` → `writing`. The state returns to `idle` when the rows have been written
+    /// or discarded.
     private enum State {
         case idle
         case waiting(any SnapshotPart)
@@ -94,9 +101,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
     private let checks: CheckRequester
     private let context: any TaskContext
     private var state = State.idle
-    /// The snapshot request whose tables the source has already listed, and the estimated total number of rows in these
-    /// tables. The coordinator stores this value so that it does not list the tables again for each chunk of an
-    /// incremental snapshot.
+    /// The latest snapshot request for which the tables have been listed, and the estimated total number of rows in
+    /// these tables. An incremental snapshot reads the tables in many chunks, and this value avoids listing the tables
+    /// again for each chunk.
     private var listing: (request: SnapshotRequest, estimatedRows: Int64)?
     private var nextAttempt = Duration.zero
 

@@ -114,7 +114,8 @@ final class BinlogSession {
         return step
     }
 
-    /// Returns true if all streamed transactions are known to be visible to new queries.
+    /// Returns true if a new query is certain to see all transactions that the task has read from the binlog. The
+    /// server sends a transaction in the binlog shortly before the transaction becomes visible to queries.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
         try !isServerSilent && snapshots.source.isStreamVisible(at: position)
     }
@@ -153,13 +154,12 @@ final class BinlogSession {
         let existing = try catalog.tables { _ in true }.map(\.name)
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
-        // Pass a hash of each table's cascading foreign keys to `checks`. When the hash changes, `checks` requests a
-        // comparison of the table with its Kafka topic. The comparison is needed because the binlog has no events for
-        // the rows that a cascade changes. A newly added foreign key may thus have changed rows without the task
-        // noticing.
+        // Detect new cascading foreign keys. The binlog has no events for the rows that a cascade changes, so the task
+        // may have missed such changes. `checks` receives a fingerprint of each table's cascading foreign keys. If a
+        // fingerprint changes, `checks` requests a comparison of the table with its Kafka topic.
         //
-        // Leave `definition` empty. The task already learns of changes to a table's definition from the DDL statements
-        // in the binlog.
+        // Leave `definition` empty, because the task already detects changed table definitions through the DDL
+        // statements in the binlog.
         checks.update(
             to: captured.map {
                 ($0, .init(definition: "", logging: decoder.cascades.fingerprint(of: $0)))
@@ -190,14 +190,13 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // Decide whether to take a snapshot of the tables in `revealed`, which are captured but are missing from the
-        // schema history.
+        // Decide whether the tables in `revealed` need a snapshot. These tables match the connector's filters, but are
+        // missing from the schema history.
         //
-        // If `hasCompleteHistory` is true, the history includes every table that the first snapshot could see. The
-        // missing tables must have been hidden from the database user until now, so they need a snapshot.
-        //
-        // Otherwise, the missing tables may have been visible all along, so take no snapshot. If their topics do lack
-        // rows, the background comparison of tables and topics will detect the missing rows.
+        // - If `hasCompleteHistory` is true, the history lists every table that the first snapshot could read. These
+        //   tables are not listed, so the first snapshot has missed them. They need a snapshot now.
+        // - Otherwise, the first snapshot may have read these tables, so take no new snapshot. The background
+        //   comparison of tables and topics will detect any rows that are missing in Kafka.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

@@ -146,8 +146,10 @@ final class BinlogSnapshots: SnapshotSource {
         return connection
     }
 
-    /// Reads the next chunk of an incremental snapshot. Returns nil if queries cannot yet see a transaction that the
-    /// task has already streamed, because the chunk could then contain outdated rows.
+    /// Reads the next chunk of rows for an incremental snapshot.
+    ///
+    /// A transaction can appear in the binlog before it becomes visible to queries. If the task has already streamed
+    /// such a transaction, the query could return outdated rows. In that case, this method returns nil.
     private func queryChunk(
         of table: CapturedTable, request: SnapshotRequest, on connection: MariaDBConnection,
         position: BinlogPosition

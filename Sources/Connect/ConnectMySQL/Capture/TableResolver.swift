@@ -53,7 +53,8 @@ final class TableResolver {
         return entry.table
     }
 
-    /// Returns the name of the table of a rows event, even if the connector does not decode the table's rows.
+    /// Returns the name of the table that `event` changes. `event` is a binlog event with inserted, updated or deleted
+    /// rows. The name is available even if the connector does not decode that table's rows.
     func tableName(of event: BinlogEvent) throws(UndecodableEvent) -> TableName? {
         var body = event.body
         return maps[try body.integer(TableMap.idSize)]?.name

@@ -10,7 +10,7 @@ struct CascadingKeys {
         var cascadesUpdates: Bool
     }
 
-    /// For each parent table, the captured tables that a delete in the parent can change, directly or through other
+    /// Maps each parent table to the captured tables to which its deletes can cascade, directly or through other
     /// tables. `afterUpdate` is the same mapping for updates.
     private var afterDelete: [TableName: [TableName]] = [:]
     private var afterUpdate: [TableName: [TableName]] = [:]

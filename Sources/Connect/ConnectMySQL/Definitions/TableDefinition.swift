@@ -109,9 +109,11 @@ struct TableDefinition: Equatable {
 
     /// The maximum length of a string column in `orderingKey`, in characters.
     private static let sortedLengthMax = 1_024
-    /// The value of `max_sort_length` in the connector's sessions, which allows 64 bytes for each character of a key.
-    /// That is enough, because the collation weights of one character take at most 48 bytes: eight weights of two bytes
-    /// on each of three levels.
+    /// The value that the connector sets for MySQL's `max_sort_length`. The server sorts strings by a binary sort key,
+    /// and ignores the part of the sort key beyond this many bytes.
+    ///
+    /// One character takes at most 48 bytes in a sort key (3 collation levels × 8 weights × 2 bytes), so 64 bytes per
+    /// character are enough.
     static let sortKeyBytesMax = 64 * sortedLengthMax
 
     var columns: [ColumnDefinition] = []
@@ -130,12 +132,12 @@ struct TableDefinition: Equatable {
         }
     }
 
-    /// The key columns by which a snapshot sorts the table's rows, so that the snapshot can resume after a given key.
-    /// The array is empty if the table's key is not suitable for that purpose.
+    /// The key columns by which a snapshot sorts the table's rows. An interrupted snapshot resumes with the rows whose
+    /// key is greater than the last key that it has read. The array is empty if the table has no suitable key.
     ///
-    /// A key with long values is not suitable. The database server compares whole values, but sorts by only the first
-    /// `max_sort_length` bytes of each value's collation weights. The comparison and the sort order could then
-    /// disagree, and a resumed snapshot would skip rows.
+    /// For example, a key with long strings is not suitable. ORDER BY sorts by only a prefix of each string (see
+    /// `max_sort_length`), but WHERE compares whole strings. The two orders could differ, and a resumed snapshot would
+    /// then skip rows.
     var orderingKey: [String] {
         let lengths = key.compactMap { name in
             self[name].flatMap { $0.isOptional ? nil : $0.sortedLength }

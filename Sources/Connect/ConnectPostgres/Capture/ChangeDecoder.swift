@@ -57,9 +57,9 @@ final class ChangeDecoder {
         case "C": try decodeCommit(&message, position: &position)
         case "R":
             let relation = try message.readRelation()
-            // Report lost events if a captured table was renamed and its rows were then changed under the new name.
-            // PostgreSQL reveals this case: before the first row change after a rename, it sends a Relation message
-            // with the same table ID and the new name.
+            // Detect writes to a captured table that has been renamed. Before the first such write, PostgreSQL sends a
+            // Relation message with the same table ID and the new name. These writes produce no change events under the
+            // table's old name, so report lost events for the old name.
             if let name = capturedNames[relation.id], name != relation.name,
                 name.description != settings.signalTable
             {

@@ -49,11 +49,11 @@ final class PostgresSnapshots: SnapshotSource {
         assumeStreamed(transaction: id)
     }
 
-    /// Records that the task has received a transaction from the replication stream. Every later table snapshot must
-    /// see that transaction.
+    /// Records that the task has received the transaction `id` from the replication stream. Any table snapshot that
+    /// starts later must include the changes of this transaction.
     ///
-    /// After a reconnect, the task also calls this method for the transaction that it had only partly processed,
-    /// because it may already have emitted some events of that transaction.
+    /// The task also calls this method if a reconnect has interrupted a transaction, because the task may already have
+    /// emitted some of that transaction's events.
     func assumeStreamed(transaction id: UInt32) {
         if recentTransactions.count == 2 * Self.recentTransactionsMax {
             recentTransactions.removeFirst(Self.recentTransactionsMax)

@@ -91,13 +91,14 @@ final class SnapshotReader: SnapshotPart {
             time: writer.events.now &* 1_000, transactionID: visibility.next, lsn: watermark)
     }
 
-    /// Locks the tables that the snapshot's transaction reads. Returns the first table that DDL has changed since the
-    /// transaction began. The transaction is then unusable, because a table that DDL has rewritten appears empty to an
-    /// older transaction.
+    /// Locks the tables that the snapshot will read.
     ///
-    /// A deadlock is possible: the lock request can queue behind a DDL statement, which itself waits for another
-    /// connection of the same task. PostgreSQL cannot detect that deadlock. The lock request therefore times out with a
-    /// transient error, and the task then closes all its connections.
+    /// The lock request has a timeout to break a deadlock that PostgreSQL cannot detect. In that deadlock, the request
+    /// waits for a DDL statement, and the DDL statement waits for another connection of this task. The timeout causes a
+    /// transient error, which makes the task close all its connections.
+    ///
+    /// - Returns: The first table that DDL has changed since the snapshot's transaction began, or nil if no table has
+    ///   changed. If a table has changed, do not use the transaction, because the table may appear empty in it.
     func lockTables() throws -> TableName? {
         try catalog.connection.executeScript("SET LOCAL lock_timeout = '10s'")
         return try remaining.prefix(request.kind == .incremental ? 1 : .max).first {
@@ -160,8 +161,9 @@ final class SnapshotReader: SnapshotPart {
             source.marker = marker
             scan.block = (marker, writer.sourceField(source, table: scan.table.name))
         }
-        // The cells after the table's columns hold the reference values that PostgreSQL has computed. `ConversionCheck`
-        // compares the converted column values with these reference values.
+        // The snapshot query can return extra cells after the table's columns. Each extra cell repeats a column's value
+        // as a plain number, such as the days since 1970 for a date. `ConversionCheck` uses these numbers to verify
+        // that the connector has converted the columns correctly.
         let columnCount = scan.table.relation.columns.count
         let references = held.tuple.cells.dropFirst(columnCount).map { $0.text(in: held.bytes) }
         if scan.conversionCheck != nil { held.tuple.cells.removeLast(references.count) }

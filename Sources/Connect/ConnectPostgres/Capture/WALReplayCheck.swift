@@ -8,15 +8,17 @@ struct LastSentTransaction: Equatable {
     var time: Int64?
 }
 
-/// A check that detects whether the PostgreSQL server was restored from a disk snapshot (docs/design/capture.md).
+/// Detects whether the PostgreSQL server was restored from a disk snapshot (docs/design/capture.md).
 ///
 /// A restored server keeps its timeline and its replication slots, but its WAL goes back to an earlier LSN. New
 /// transactions can then get LSNs below the task's stored source offset. A task that resumed at that offset would miss
 /// these transactions.
 ///
-/// To detect a restore, the task normally starts streaming at the last transaction that it has already received. In
-/// that case, the server must resend that transaction. The check always fails if the server sends any other transaction
-/// below the stored offset.
+/// To detect a restore, the task starts streaming slightly earlier, at the last transaction that it has already
+/// received. The check fails in two cases:
+///
+/// - The server does not resend that transaction, although the replication slot has not advanced past it.
+/// - The server sends a different transaction below the stored offset.
 struct WALReplayCheck {
     enum Verdict {
         /// The stream has not reached the stored offset yet, so it repeats transactions that the task has processed.

@@ -15,8 +15,10 @@ extension ValueDecoder {
         func ifFinite(_ sql: String) -> String { "CASE WHEN isfinite(\(column)) THEN \(sql) END" }
         let inUTC = "(\(column) AT TIME ZONE 'UTC')"
         switch self {
-        // These are the decoders of `numeric` columns. With decimal.handling.mode=double, such a column uses the
-        // `float64` decoder instead. That decoder only parses PostgreSQL's text, so its values need no check.
+        // These cases handle `numeric` columns. The pattern `[NI]` excludes NaN and Infinity.
+        //
+        // With decimal.handling.mode=double, `numeric` columns use the `float64` case instead. That case needs no SQL
+        // expression to verify the decoded value, because the decoder only parses PostgreSQL's text.
         case .decimal, .variableScaleDecimal, .decimalText:
             return (.number, "CASE WHEN \(column)::text !~ '[NI]' THEN \(column) END")
         case .money: return (.number, "\(column)::numeric")

@@ -1,11 +1,11 @@
 package import ConnectAPI
 package import TextFormats
 
-/// Saves and restores the record of which database tables are known to match their topics. The task saves this record
-/// as part of its Kafka Connect source offset.
+/// Saves and restores the verification state, which lists the database tables that are known to match their topics. The
+/// task saves this state as part of its Kafka Connect source offset.
 ///
-/// It is safe to omit a table from the saved record. After a restart, the task then compares that table with its topic
-/// again.
+/// It is safe to omit a table from the saved state. After a restart, the task compares each omitted table with its
+/// topic again.
 extension TableCheckTracker {
     /// The key under which the source offset stores the serialized `TableCheckTracker`.
     package static let offsetKey = "verified_tables"
@@ -67,9 +67,11 @@ extension TableCheckTracker {
     /// - `.<topic name>.<topic ID>`: the digests of the topic's name and ID.
     /// - The literal text `.e`, if records of the topic have expired.
     package func stored(settingsDigest: String) -> String {
-        // Put the tables that have a warning first, because the JSON text has a size limit and the last tables may not
-        // fit. A warning means that the table differed from its topic, or that its rows may have changed without change
-        // events. Warnings must be stored, because a restarted task would not detect them again by itself.
+        // The JSON text has a size limit, so the last tables may not fit. Put these tables first:
+        // - Tables that differed from their topic.
+        // - Tables whose rows may have changed without change events.
+        //
+        // These problems must be stored, because a restarted task would not detect them again by itself.
         let ordered = entries.map { ($1.incident == nil && $1.differingRows == nil ? 1 : 0, $0) }
             .sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
@@ -92,11 +94,12 @@ extension TableCheckTracker {
         ]).text()
     }
 
-    /// Returns `offset` with an added request to compare the verified tables with their topics again. An offset without
-    /// verification state is returned unchanged.
+    /// Returns a copy of the source offset `offset` that makes the task compare its tables with their topics again. The
+    /// worker calls this method when a user alters a connector's offset, because the altered offset may skip some
+    /// database changes.
     ///
-    /// The worker calls this method when a user alters a connector's source offset, because the altered offset may skip
-    /// some database changes.
+    /// The task stores the results of earlier comparisons in its source offset. If `offset` has no such results, it is
+    /// returned unchanged.
     package static func requestingChecks(in offset: SourceOffset) throws(ConnectError)
         -> SourceOffset
     {
@@ -107,9 +110,8 @@ extension TableCheckTracker {
                 .failed, "The offset's member \(offsetKey) is \(error).",
                 remedy: "Remove the member from the offset.")
         }
-        // Make the task compare each verified table with its topic again. The task does so whenever its settings have
-        // changed, which it detects from a hash of the settings in the stored state. Simulate such a change by
-        // replacing that hash with an empty string.
+        // The stored state contains a hash of the connector's settings. Replace that hash with an empty string. The
+        // task will then treat the settings as changed, and will compare each verified table with its topic again.
         let tracker = TableCheckTracker(stored: json, settingsDigest: "")
         var result = offset
         result[offsetKey] = .string(tracker.stored(settingsDigest: ""))

@@ -27,19 +27,19 @@ extension TableCheckTracker {
     /// stores them for every captured table in one Kafka Connect source offset, whose size is limited.
     private static let topicDigestLengths = (name: 7, id: 5)
 
-    /// True if this tracker knows the topic of at least one captured table.
+    /// True if a topic is recorded for at least one captured table.
     package var hasTopics: Bool { entries.values.contains { $0.topic != nil } }
 
-    /// Returns the topics among `names` that are recorded as the topic of a captured table.
+    /// Filters the topic names in `names`, and keeps a name only if this tracker has recorded it for a captured table.
     package func recordedTopics(among names: [String]) -> [String] {
         let known = Set(entries.values.compactMap(\.topic?.name))
         return names.filter { known.contains(Self.digest(ofTopic: $0, state: nil).name) }
     }
 
-    /// Assumes that the table's records go to the topic `name`. Does nothing if the table's topic is already known.
+    /// Records `name` as the table's probable topic. Does nothing if the table already has a recorded topic.
     ///
-    /// With this assumption, the connector can notice a deletion of the topic even before it has first compared the
-    /// table with the topic. The assumption can be wrong, because transforms can route records to another topic.
+    /// The connector's transforms can change the topic name, so the actual topic is unknown until the table is first
+    /// verified. In the meantime, the connector watches the probable topic to detect its deletion.
     ///
     /// - Parameter name: The topic name before the connector's transforms are applied.
     package mutating func assumeTopic(_ name: String, of table: String) {
@@ -53,13 +53,13 @@ extension TableCheckTracker {
         setTopic(Self.digest(ofTopic: name, state: state), of: table)
     }
 
-    /// Records the current state of each captured table's topic. If the new state shows that a topic has lost records,
-    /// this method requests a comparison of that topic with its table.
+    /// Records the current state of each captured table's topic. If a topic has lost records, this method requests a
+    /// comparison of that topic with its table.
     ///
     /// - Parameter states: The state of each existing topic, by topic name.
-    /// - Parameter earlier: A copy of this tracker that the caller made before it fetched `states`. If this tracker and
-    ///   the copy disagree about a topic, the tracker was updated in the meantime. This method skips that topic,
-    ///   because its entry in `states` may be outdated.
+    /// - Parameter earlier: A copy of this tracker from before the caller fetched `states`. If the tracker's data for a
+    ///   topic has changed since then, the topic's entry in `states` may be outdated, and this method ignores that
+    ///   entry.
     package mutating func updateTopics(
         to states: [String: TopicState], listedFor earlier: TableCheckTracker
     ) {
@@ -76,9 +76,9 @@ extension TableCheckTracker {
         entries[table]?.topic = current
         version += 1
         guard let known = entry.topic, known.name == current.name else { return }
-        // A changed topic ID means that records were lost, unless the previous ID is empty. An empty ID means that the
-        // topic did not exist because the table was empty. In that case, the table's first event has just created the
-        // topic.
+        // A changed topic ID means that the topic was deleted or recreated, so its records are lost. The exception is
+        // an empty previous ID, which means that the topic did not exist yet. In that case, the topic has just been
+        // created, and nothing is lost.
         if current.id != known.id, !known.id.isEmpty {
             recordLostEvents(in: table, because: "The table's topic was deleted or recreated")
         } else if current.hasExpiredRecords, entry.outcome == .equal {

@@ -9,7 +9,8 @@ package struct TableCheckTracker: Sendable {
     /// The result of one comparison of a table with its topic.
     package enum Outcome: Equatable, Sendable {
         case equal
-        /// `repairObstacle` is the reason why a repair cannot remove all differences, if such a reason is known.
+        /// The table differs from its topic in `rows` rows. If a repair of the topic is known to be unable to correct
+        /// all these rows, `repairObstacle` gives the reason.
         case differs(rows: Int64, repairObstacle: String? = nil)
         /// The comparison has found no difference, but is not conclusive for the given reason.
         case unverifiable(String)
@@ -23,9 +24,9 @@ package struct TableCheckTracker: Sendable {
     package struct ComparisonToken: Equatable, Sendable {
         fileprivate let sequence: Int
 
-        /// The token for reporting a provisional result of comparing a table with its topic. Pass this token to
-        /// `TableCheckTracker.record` to show the result in the table's status while the requested comparison stays
-        /// pending.
+        /// The token for reporting a provisional result while a table is being compared with its topic. If the caller
+        /// passes this token to `TableCheckTracker.record`, the table's status shows the result, but the comparison
+        /// stays pending.
         package static let intermediate = ComparisonToken(sequence: -1)
     }
 
@@ -38,9 +39,11 @@ package struct TableCheckTracker: Sendable {
         /// A string that describes how the database writes the table's changes to its transaction log. If this string
         /// changes, the connector may have missed some inserts, updates or deletes of the table.
         let logging: String
-        /// A string that changes when the database rewrites the table. Such a rewrite may mean that the table was
-        /// unlogged for a while, so that its changes produced no events. The value is nil if the database's catalog has
-        /// no such information for the table. A change from nil or to nil is no evidence of a rewrite.
+        /// A string that changes when the database rewrites the table's files, or nil if the database provides no such
+        /// information. Only a change between two non-nil values counts as a rewrite.
+        ///
+        /// A rewrite can indicate lost change events. PostgreSQL's `SET UNLOGGED` rewrites a table, and writes to an
+        /// unlogged table produce no events.
         let storage: String?
 
         package init(definition: String, logging: String, storage: String? = nil) {
@@ -51,15 +54,15 @@ package struct TableCheckTracker: Sendable {
     struct Request: Sendable {
         var sequence: Int
         var notBefore: Int64 = 0
-        /// True if a routine database event, such as a cascading delete, has triggered this request to compare the
-        /// table with its topic. Such events can be frequent, so a backoff delays the comparison. If several events
-        /// have triggered the request, the latest event determines the value.
+        /// True if the latest trigger of this request was a routine database event, such as a cascading delete. Such
+        /// events can be frequent, so the requested comparison of the table with its topic waits for a backoff.
         var isRecurring = false
     }
 
     /// An incident after which a consumer's copy of a table may be wrong.
     struct Incident: Sendable {
-        /// A sentence without a final period that describes the incident.
+        /// A description of what has happened to the table, such as a DDL statement. The text is a sentence without a
+        /// final period.
         let event: String
         /// True if consumers may have missed change events. Only the user can clear such an incident, because comparing
         /// the table with its topic cannot show which events were missed. Any other incident is cleared automatically
@@ -71,13 +74,15 @@ package struct TableCheckTracker: Sendable {
         /// The hash of `Fingerprint.definition`, which is a string that changes with each DDL statement that can change
         /// the table's rows.
         var fingerprint = TableCheckTracker.digest(of: "")
-        /// The hash of `Fingerprint.logging`, which describes how the database logs the table's changes. If the hash
-        /// changes, some writes to the table may be missing from the database's transaction log. The value is nil until
-        /// the connector first reports `Fingerprint.logging`.
+        /// A hash that represents how the database writes this table's changes to its transaction log (see
+        /// `Fingerprint.logging`). The value is nil until the connector has reported this information.
+        ///
+        /// A changed hash indicates that the database may not have logged some writes to the table.
         var logging: String?
         /// The hash of `Fingerprint.storage`, which is a string that changes whenever the database rewrites the table.
         var storage: String?
-        /// The table's topic, with the state that the topic had when it was last listed.
+        /// The last observed state of the table's Kafka topic: hashes of its name and ID, and whether any of its
+        /// records have expired.
         var topic: TopicDigest?
         var outcome: Outcome?
         var checkedAt: Int64?
@@ -87,9 +92,9 @@ package struct TableCheckTracker: Sendable {
         var request: Request?
         /// The number of consecutive failed comparisons.
         var failures = 0
-        /// The end of the backoff period that follows each comparison of the table with its topic. Some events that
-        /// request a new comparison can be very frequent, for example cascading deletes. A comparison that such an
-        /// event requests waits until this time.
+        /// The earliest time at which a recurring database event, such as a cascading delete, may trigger the next
+        /// comparison of the table with its topic. This backoff does not delay comparisons that are requested for other
+        /// reasons.
         var backoffEnd: Int64 = 0
     }
 
@@ -99,9 +104,10 @@ package struct TableCheckTracker: Sendable {
     private static let storageDigestLength = 4
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
-    /// Limits how often a table is compared with its topic when a recurring event, such as a cascading delete, keeps
-    /// requesting comparisons. The pause before the next comparison is this factor times the time that the previous
-    /// comparison spent reading. The pause is never shorter than `retryDelayMin`.
+    /// The factor for the pause between repeated comparisons of a table with its topic. For example, if a comparison
+    /// has read for 2 seconds, the pause is 20 seconds. The pause is at least `retryDelayMin`.
+    ///
+    /// The pause applies when a recurring event, such as a cascading delete, keeps triggering comparisons.
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
@@ -109,11 +115,11 @@ package struct TableCheckTracker: Sendable {
     /// at the end. If the connector later captures such a table again, the table's topic lacks the changes that were
     /// made in the meantime.
     var absentTables: [String] = []
-    /// The description of an incident that may have lost change events of all tables. The property is set only if the
-    /// incident occurs while some tables are still missing from `entries`.
+    /// The description of an incident in which any table may have lost change events.
     ///
-    /// When `update` adds the missing tables, it records the incident for these tables too, and resets the property to
-    /// nil.
+    /// Such an incident must be recorded for every captured table, but `entries` may not contain all tables yet. This
+    /// property keeps the description until `update` adds the missing tables. `update` then records the incident for
+    /// these tables, and resets this property to nil.
     var unlistedLoss: String?
     /// The ID that the connector puts into the headers of its events, or nil if the task has never connected to the
     /// database.
@@ -121,7 +127,8 @@ package struct TableCheckTracker: Sendable {
     /// True once `entries` has an entry for every captured table. From then on, a table without an entry is a new
     /// table.
     var isComplete = false
-    /// A counter that increases whenever the tables' status or the serialized form of this value may have changed.
+    /// A counter for detecting changes. It increases after any update that may affect a table's status or the tracker's
+    /// serialized state.
     package internal(set) var version = 0
     private var sequence = 0
 
@@ -207,8 +214,8 @@ package struct TableCheckTracker: Sendable {
         entries[table] = entry
     }
 
-    /// Records that consumers may have missed change events, and requests a comparison of the table with its topic. The
-    /// resulting warning remains until `acceptIncidents` is called, even if the comparison finds no difference.
+    /// Raises a warning that consumers may have missed change events, and requests a comparison of the table with its
+    /// topic. The warning remains until `acceptIncidents` is called, even if the comparison finds no difference.
     ///
     /// - Parameter table: The affected table, or nil if any table may be affected.
     package mutating func recordLostEvents(
@@ -245,8 +252,8 @@ package struct TableCheckTracker: Sendable {
         }
     }
 
-    /// Forgets, for all tables, the recorded incidents that may have changed rows without producing change events. A
-    /// DDL statement is an example of such an incident. The connector task calls this method when the user clears the
+    /// Clears the recorded incidents of all tables. An incident is an operation, such as a DDL statement, that may have
+    /// changed rows without producing change events. The connector task calls this method when the user clears the
     /// warnings about missing changes.
     package mutating func acceptIncidents() {
         for name in tables { entries[name]?.incident = nil }
@@ -288,16 +295,13 @@ package struct TableCheckTracker: Sendable {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // The comparison of the table with its topic has failed. Store the failure as the table's status, except in
-            // two cases:
-            //
-            // - No request for a comparison is pending.
-            // - The current status reports differing rows. The failure must not hide that result.
+            // Show the failure in the table's status if the table is still waiting for a comparison with its topic.
+            // However, do not overwrite an earlier result that reports differing rows.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
-            // If the previous comparison found differing rows and the new comparison is inconclusive, the rows may
-            // still differ. Set `incident`, so that the table's status keeps showing a warning. A comparison can be
-            // inconclusive, for example, because retention has deleted records.
+            // Keep warning the user if the previous comparison found differing rows and the new comparison is
+            // inconclusive, because these rows may still differ. Setting `incident` makes the table's status show a
+            // warning.
             if entry.differingRows != nil, case .unverifiable = outcome, entry.incident == nil {
                 entry.incident = Incident(event: "An earlier check has found differences")
             }

@@ -5,7 +5,7 @@ package struct TableStatus: Equatable, Sendable {
     /// The verification state of a table. The task's status sorts the tables by state, in the order of these cases.
     package enum State: String, CaseIterable, Sendable {
         case differs = "DIFFERS"
-        /// No conclusive comparison has shown that the consumers of the topic have a correct copy of the table.
+        /// It is unknown whether the topic's consumers have a correct copy of the table.
         case unverified = "UNVERIFIED"
         case checking = "CHECKING"
         case verified = "VERIFIED"
@@ -17,7 +17,8 @@ package struct TableStatus: Equatable, Sendable {
     package let checkedAt: Int64?
     /// The number of rows that differed from the topic in the last completed comparison, or nil if no row differed.
     package let differingRows: Int64?
-    /// The reason for the state `unverified`, or an explanation of the differences.
+    /// A message that explains why the table could not be verified (state `unverified`), or explains the differences
+    /// between the table and its topic.
     package let detail: String?
     /// The warning for the task's status, or nil if the table needs no attention.
     package let warning: String?
@@ -67,9 +68,11 @@ extension TableCheckTracker {
         case .unverifiable(let cause), .failed(let cause): detail = cause
         }
         let isChecking = runsChecks && entry.request != nil && entry.failures < failuresMax
-        // `entry.incident` is an operation, such as DDL, that may have changed rows without producing change events.
-        // Warn that the topic may be incomplete. Skip the warning if the connector is about to compare the table with
-        // its topic, and nothing suggests a problem so far.
+        // Warn that the topic may be incomplete if rows may have changed without change events, for example through DDL
+        // (`entry.incident`).
+        //
+        // If a comparison of the table with its topic is pending, wait for its result before warning. However, warn
+        // immediately if lost events were reported, or if the previous comparison showed a problem.
         let mayBeCleared = isChecking && !hasLostEvents && !entry.showsProblem
         if state == .unverified, entry.incident != nil, !mayBeCleared {
             let reason = isChecking ? "" : detail.map { " \($0)" } ?? ""

@@ -10,9 +10,11 @@ package struct EncodedRowIndex {
     package enum Verdict {
         case matches
         case needsComparison
-        /// The table has two rows with the same key. The first row was equal to the key's latest record in the topic,
-        /// and the current row is the second. The caller must pass both rows to `TableComparison`, which reports the
-        /// duplicate key.
+        /// The row has the same key as an earlier table row that got the verdict `matches`.
+        ///
+        /// The earlier row was not added to `TableComparison`, because matching rows need no further comparison. The
+        /// caller must therefore add this row twice, so that the comparison finds two rows and reports the duplicate
+        /// key.
         case duplicatesMatchedRow
     }
 

@@ -1,16 +1,15 @@
-/// A reason why the comparison of a table with its topic is not conclusive (decision 0499).
+/// A problem that makes the comparison of a database table with its topic unreliable (decision 0499).
 ///
-/// Consider a consumer that builds a copy of the table by applying each record of the topic in order. A comparison is
-/// *conclusive* if it would find every row in which that copy differs from the table. This enum lists all reasons why a
-/// comparison can fall short of that. A reason can have two consequences:
+/// The comparison checks whether a consumer would get an exact copy of the table by applying the topic's records in
+/// order. A problem can affect the result in two ways:
 ///
-/// - If the reason can hide differences, the table is not reported as equal to its topic. Any existing warning about
-///   the table remains.
-/// - If the reason could explain why a row does not match the topic, the row is not reported as different. A repair of
-///   the topic writes no correction for that row.
+/// - The problem can hide a real difference. The table is then not reported as equal to its topic, and any existing
+///   warning about the table remains.
+/// - The problem can cause a false alarm for a row. The row is then neither reported as different nor repaired.
 package enum InconclusiveCause: Equatable, Sendable {
-    /// The verification cannot interpret the records that the connector's transforms and converters produce for sample
-    /// change events. The associated text is the reason.
+    /// The format of the connector's records cannot be determined. The verification has passed sample change events
+    /// through the connector's transforms and converters, but cannot interpret the output. The associated text is the
+    /// reason.
     case unreadableLayout(String)
     /// The connector is configured to discard inserts, updates or deletes. The associated value names the cause, which
     /// is a connector setting or the PostgreSQL publication.
@@ -24,8 +23,7 @@ package enum InconclusiveCause: Equatable, Sendable {
     case expiredRecords
     /// The table has no key, and the topic has a record that cannot be attributed to this connector.
     case unknownWriter
-    /// The latest record of a key cannot be attributed to this connector and to one of the compared tables. Another
-    /// producer may have written the record.
+    /// The latest record of a key may come from another producer, or from a table that is not part of the comparison.
     case foreignRecord
     /// A record has a placeholder for an unchanged large (TOAST) value, and no earlier record in the topic has the real
     /// value.
@@ -34,8 +32,8 @@ package enum InconclusiveCause: Equatable, Sendable {
     case skippedRecord(String)
     /// A row of the table could not be converted into a record. The text has the reason.
     case skippedRow(String)
-    /// Some column values could not be compared. The differences that were found are still valid. The associated text
-    /// is the reason.
+    /// Some column values could not be compared between the table and its topic. The string describes why. Any mismatch
+    /// that the comparison has found in other values is still a real mismatch.
     case skippedValues(String)
 
     /// True if this problem can make a table and its topic look equal although they differ.

@@ -17,12 +17,13 @@ package struct ComparisonLimits {
 /// A function that creates an empty temporary file, which disappears when it is closed.
 package typealias TemporaryFileFactory = () throws -> any File
 
-/// A store that divides table rows and topic records into ranges of key hashes, so that each range can be compared in
-/// memory.
+/// Temporary storage for comparing a database table with its topic when the data may not fit in memory.
 ///
-/// A topic is not ordered by key. Without this store, each range would need another pass over the topic. The store has
-/// two lists for each range: the table rows and the topic records. The store keeps the order within a list, and creates
-/// its temporary file only if a buffer becomes full.
+/// The store sorts the table rows and the topic records into buckets by key hash. The caller can thus read the topic
+/// only once, and then compare one bucket at a time in memory.
+///
+/// Each bucket has a list of table rows and a list of topic records, both in insertion order. A list spills to a
+/// temporary file only if its buffer becomes full.
 final class KeyRangeStore {
     private struct VersionList {
         /// The byte ranges of the temporary file that hold the row versions that were flushed from `buffer`.

@@ -10,9 +10,10 @@
 struct KeylessRowHistory {
     var copiesInTable: Int64 = 0
 
-    /// The number of identical copies of this row that the table should have, according to the events that were written
-    /// to the topic before the table scan. The events are applied in offset order. An insert adds 1. A delete subtracts
-    /// 1, but never makes the number negative.
+    /// The expected number of identical copies of this row in the table.
+    ///
+    /// The number is computed by replaying the topic's change events in offset order, up to the start of the table
+    /// scan. An insert adds 1. A delete subtracts 1, unless the number is already 0.
     private var copiesInOffsetOrder: Int64 = 0
     /// The number of insert events minus the number of delete events for this row. Only the events from before the
     /// table scan are counted.
@@ -48,13 +49,12 @@ struct KeylessRowHistory {
     func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
         if truncations.isInWindow, copiesInTable == 0 { return .equal }
         if let changeInWindow {
-            // The row changed during the table scan, and it is unknown whether the scan saw the change. So the exact
-            // number of identical rows, which a table without a key can contain, cannot be verified.
+            // The row changed during the table scan, so the scan may have seen the state before or after the change.
             //
-            // Return `undecided` if the row may have duplicates. Return `equal` if each of these counts is 0 or 1:
-            // - The number of copies of the row in the table.
-            // - The number of copies according to the topic, before the scan.
-            // - The number of copies according to the topic, after the scan.
+            // `counts` holds the number of occurrences of the row in the table, in the topic before the change, and in
+            // the topic after the change. Accept any mix of 0 (absent) and 1 (present). A table without a key can also
+            // have duplicate rows. Their number cannot be verified during a change, so any other count gives
+            // `undecided`.
             let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
             return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
         }

@@ -1,7 +1,7 @@
 /// The number of rows that a repair would write to a topic and delete from the topic.
 package struct RepairPlan: Equatable, CustomStringConvertible {
-    /// A repair needs the user's consent if it corrects more than this number of rows and more than 1 % of the table's
-    /// rows.
+    /// The limit on the size of an automatic topic repair. A repair needs the user's consent if it corrects more than
+    /// this number of rows, and also more than 1 % of the table's rows.
     private static let rowsWithoutConsentMax: Int64 = 1_000
 
     private let topic: String

@@ -15,9 +15,9 @@ package final class TableComparison {
         package let inTable: (count: Int64, payload: [UInt8])
         /// What the topic contains for this key.
         ///
-        /// - `count` is the number of rows with this key that the table should have, according to the topic.
-        /// - `payload` is the encoded form of the key's latest insert or update record. Use it only if the table lacks
-        ///   a row with this key that the topic has. In other cases, it can be empty or outdated.
+        /// - `count` is the number of rows with this key that result from replaying the topic's change events.
+        /// - `payload` is the key's latest insert or update record, in encoded form. It is valid only if the topic has
+        ///   more rows with this key than the table.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -39,10 +39,10 @@ package final class TableComparison {
 
     private struct KeyState {
         var history: KeyHistory
-        /// The number of rows in the table that have this key.
+        /// Counts the table rows that have this key.
         ///
         /// In a table without a primary key, the whole row serves as the key, so identical rows share a key. For such a
-        /// table, this value also stores the expected number of rows, which is computed from the topic's events.
+        /// table, this value also tracks how many of these rows should exist according to the topic.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -144,12 +144,15 @@ package final class TableComparison {
         }
     }
 
-    /// Returns true if the comparison of a group can still prove that its tables and topics differ. A group is a topic
-    /// with all tables that are routed to it, or a table with all topics that are written to it. `group` is the group's
-    /// index.
+    /// Returns true if the comparison can still prove that the tables in `group` differ from their topics.
     ///
-    /// Returns false if the group's comparison was abandoned. Also returns false if every kind of mismatch already has
-    /// a harmless explanation. For example, expired records explain why a row is missing from the topic.
+    /// Returns false in two cases:
+    ///
+    /// - The comparison was abandoned.
+    /// - Every kind of mismatch could be a false alarm, for example because the connector is configured to discard some
+    ///   changes.
+    ///
+    /// - Parameter group: The index of a set of tables and topics that are compared together.
     package func canFindDifferences(in group: Int) -> Bool {
         !groups[group].result.isAbandoned
             && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count
@@ -205,8 +208,9 @@ package final class TableComparison {
     private func digests(of row: DigestedRow, in group: Int) throws -> [ValueDigest] {
         var digests = [ValueDigest](repeating: .absent, count: groups[group].columnNames.count)
         for (position, (name, digest)) in row.columns.enumerated() {
-            // Find the column's number. Most rows list their columns in the same order, so first check whether the
-            // column's position in this row is also its number. That check avoids a dictionary lookup.
+            // Find the column's index in `columnNames`. Most rows list their columns in the same order as
+            // `columnNames`, so try the index `position` first. If the name at that index matches, no dictionary lookup
+            // is needed.
             let isInOrder = position < digests.count && groups[group].columnNames[position] == name
             if let number = isInOrder ? position : groups[group].columnNumbers[name] {
                 digests[number] = digest

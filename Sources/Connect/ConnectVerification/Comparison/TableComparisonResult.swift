@@ -23,8 +23,8 @@ package struct TableComparisonResult {
     package internal(set) var tables: [String] = []
     package internal(set) var topics: [String] = []
     package internal(set) var rowCount: Int64 = 0
-    /// The number of rows and records for which the comparison has no result. Either they were not compared, or they
-    /// did not match but the mismatch may have a harmless explanation.
+    /// The number of table rows and topic records that could not be verified. The count includes the rows and records
+    /// that were never compared. It also includes mismatches that may have a harmless cause.
     var skippedCount: Int64 = 0
     /// The first reason why the comparison is not conclusive, or nil if the comparison is conclusive.
     package internal(set) var skipCause: String?

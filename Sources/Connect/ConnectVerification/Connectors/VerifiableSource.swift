@@ -49,9 +49,10 @@ package protocol CapturedTableReader: AnyObject {
     /// reader can still read other tables.
     func readRows(of table: String, _ receive: (ConnectRecord) throws -> Void) throws(ConnectError)
 
-    /// Returns true if an ordinary query of the table would have to wait for a lock. During `readRows`, a true result
-    /// means that a DDL statement is waiting for this reader's lock, and that all other queries of the table are queued
-    /// behind the DDL statement.
+    /// Returns true if an ordinary query of the table would have to wait for a lock.
+    ///
+    /// `readRows` can cause such a wait. It holds a lock on the table, so a DDL statement has to wait. All later
+    /// queries of the table then queue up behind the DDL statement.
     func isBlocked(_ table: String) throws(ConnectError) -> Bool
 
     /// Returns the reason why the events from `readRows` lack values of the table, or nil if the events are complete.

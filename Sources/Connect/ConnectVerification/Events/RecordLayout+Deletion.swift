@@ -6,8 +6,8 @@ package import ConnectAPI
 /// therefore takes the key's last record in the topic, and changes some of its fields. To learn which fields to change,
 /// the repair compares two samples: the record for an insert of a row, and the record for a deletion of that row.
 extension RecordLayout {
-    /// Returns true if `deletion(after:)` builds the correct delete records for a sample row. The correct records are
-    /// the records that the connector's transforms and converters produce when that row is deleted.
+    /// Tests `deletion(after:)` on a sample row. That method builds the Kafka records that represent a row's deletion.
+    /// Returns true if these records match what the connector itself produces when the sample row is deleted.
     func reproducesSampleDeletion() -> Bool {
         let expected = samples.withOtherRow
         return deletion(after: expected.create).elementsEqual(expected.deletion) {
@@ -37,14 +37,15 @@ extension RecordLayout {
 
     /// Converts the record value `target` into the value of a delete record.
     ///
-    /// The method learns what a delete looks like from two sample records: an insert and a delete of the same sample
-    /// row. It finds the fields in which the two samples differ, and copies these fields from the sample delete to
-    /// `target`. It never adds a field or changes a field's type, because `target` may have an older schema.
+    /// Two sample records serve as a template: an insert and a delete of the same sample row. This method finds the
+    /// fields in which the two samples differ, and copies these fields from the sample delete to `target`. It never
+    /// adds a field or changes a field's type, because `target` may have an older schema.
+    ///
+    /// A field can contain a whole row, as Debezium's `before` field does. Such a field is set to the row that is being
+    /// deleted, instead of the sample row.
     ///
     /// - Parameter change: The values of the sample insert and the sample delete.
-    /// - Parameter rows: `sample` is the hash of the sample row, and `deleted` is the row to delete. A field of the
-    ///   sample delete can contain the whole sample row, as Debezium's `before` field does. In `target`, the method
-    ///   sets such a field to `deleted`.
+    /// - Parameter rows: The hash of the sample row, and the row that is being deleted.
     private static func applying(
         _ change: (write: Value, delete: Value), to target: Value,
         rows: (sample: ValueDigest, deleted: Value)
@@ -55,8 +56,8 @@ extension RecordLayout {
                 ValueDigest(new) != ValueDigest(written)
             else { continue }
             if ValueDigest(new) == rows.sample {
-                // In the sample delete, this field holds the whole sample row, as Debezium's `before` field does.
-                // Copying the field would name the wrong row, so write the row that is really being deleted.
+                // This field holds the whole deleted row, as Debezium's `before` field does. The value `new` comes from
+                // a sample record, so it contains only a sample row. Use the row that is really being deleted instead.
                 changes[name] = rows.deleted
             } else if new.namedFields != nil {
                 changes[name] = applying((written, new), to: old, rows: rows)

@@ -14,7 +14,8 @@ package struct RecordLayout {
         let value: Value
     }
 
-    /// The columns whose values identify a row if the records have no key (docs/design/capture.md).
+    /// The names of the columns that together identify a row in a table without a key, or nil if the table has a key
+    /// (docs/design/capture.md).
     private let keylessColumns: Set<String>?
     private let origin: RecordOrigin
     /// The ID that the connector writes into each event's header `__debezium.context.runId`, or nil if the events lack
@@ -27,11 +28,11 @@ package struct RecordLayout {
     /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
     /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// True if `deletion(after:)` builds the same delete records as the connector would. A repair of the table's topic
-    /// needs delete records to remove rows that no longer exist in the table.
+    /// True if `deletion(after:)` builds correct delete records for this table. When the topic has a row that no longer
+    /// exists in the table, such records are needed to repair the topic.
     ///
-    /// The value comes from a test with a sample row. For example, the test fails if the connector puts column values
-    /// into a record header, because `deletion(after:)` cannot compute headers.
+    /// The value is determined with a sample row: the built records must match the connector's own delete records. They
+    /// do not match, for example, if the connector puts column values into a header.
     package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
@@ -135,9 +136,9 @@ package struct RecordLayout {
                 EncodedRowIndex.row(in: $0, before: terminator)
             }
         }
-        // Check that the converter really writes the row before the version string. `rows` holds the bytes before that
-        // string, for two events that have different rows. If these bytes are equal, they do not contain the row, and
-        // the index cannot be used.
+        // `EncodedRowIndex` requires that the table row comes before the `source.version` field in an encoded event.
+        // Check this requirement with two sample events that have different rows. `rows` holds each event's bytes up to
+        // that field. If these bytes are equal for both events, they cannot contain the row, so return nil.
         return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
@@ -193,10 +194,11 @@ package struct RecordLayout {
         return ValueDigest(Self.fields(of: row).first { $0.name == name }?.value ?? .null)
     }
 
-    /// Finds the record fields that hold event metadata, such as the operation type, instead of column values.
+    /// Determines which record fields hold metadata of the change event, such as the operation type.
     ///
-    /// The method compares sample records that describe the same row with different operations, such as an insert and
-    /// an update. The column values are equal in these samples, so any field that differs must be metadata.
+    /// The method compares sample records for different operations on the same row, such as an insert and an update.
+    /// All these samples have the same column values. A field that differs between the samples must therefore be
+    /// metadata.
     private mutating func findMetadataFields() throws(ConnectError) {
         let create = samples.original.create
         let names = Self.fields(of: create.value.value[path: rowPath] ?? .null).map(\.name)

@@ -41,10 +41,11 @@ struct RecordOrigin {
         }
     }
 
-    /// Checks the information about the record's origin in the record's fields and headers.
+    /// Compares the connector name, the database name and the table name in `record` with the expected names. The
+    /// record does not have to contain all three names.
     ///
-    /// - Returns: Nil if the record names a different connector, database or table. Otherwise, `connector` is true if
-    ///   the record names this connector, and `table` is true if the record names this table.
+    /// - Returns: Nil if any name differs. Otherwise, two flags that show whether the record contains the connector
+    ///   name and the table name.
     func partsNamed(by record: ConnectRecord) -> (connector: Bool, table: Bool)? {
         var parts = (connector: false, table: false)
         for (part, location, expected) in names {

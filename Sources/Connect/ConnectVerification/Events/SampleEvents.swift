@@ -10,10 +10,10 @@ extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    /// The amount that `withOtherMetadata` adds to the 64-bit metadata fields of a change event, such as timestamps.
-    /// Changing the timestamps reveals which fields of the event's Kafka record depend on the time.
+    /// A number that is large enough to move a timestamp to a different date, even if the timestamp is in nanoseconds.
     ///
-    /// The amount exceeds the number of nanoseconds in a day. So it changes the date of a timestamp in any time unit.
+    /// `withOtherMetadata` adds this number to the timestamps and other 64-bit metadata fields of a sample change
+    /// event.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }

@@ -17,7 +17,7 @@ package protocol EventPipeline {
 /// Example records that show what a consumer receives when a row of one table changes (decision 0499). The records are
 /// built by passing synthetic change events through the connector's transforms and converters.
 struct SampleRecords {
-    /// The records that a consumer receives when one sample row is inserted and deleted.
+    /// The records that a consumer receives when a sample row is first inserted into the table and then deleted.
     struct Changes {
         let create: ConnectRecord
         /// The record of the delete event, or nil if the transforms drop the event.
@@ -32,15 +32,16 @@ struct SampleRecords {
     let snapshot: ConnectRecord
     let update: ConnectRecord
     let original: Changes
-    /// The insert and delete records of the same table row as in `original`, but with different change event metadata.
-    /// The time, the position in the database's log, the transaction and the header `__debezium.context.runId` differ.
+    /// A variant of the sample records in `original`, with the same table row but different event metadata. The changed
+    /// metadata is the time, the position in the database's log, the transaction and the header
+    /// `__debezium.context.runId`.
     let withOtherMetadata: Changes
     let withOtherRow: Changes
-    /// Three variants of the sample insert record `original.create`. They are built with a different connector name, a
-    /// different database name and a different table name, respectively. The difference between a variant and
-    /// `original.create` shows where that name appears in a record.
+    /// Three variants of the sample insert record `original.create`. Each variant changes one name: the connector name,
+    /// the database name or the table name. Comparing a variant with the original shows which fields and headers
+    /// contain that name.
     ///
-    /// A variant is missing from the array if the transforms route it to a different topic.
+    /// A variant is omitted if the connector's transforms route it to a different topic.
     let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
 
     /// Four sample Kafka records that each add or update the same table row:

@@ -6,8 +6,10 @@ package struct TopicRecordOrigin: Equatable {
     let timestamp: Int64
     /// True if the record was written around the time of the table scan, so that the scan may not have seen its change.
     let isInWindow: Bool
-    /// True if this record is an insert or an update that another producer may have written. The value is false if the
-    /// record comes from one of the compared tables and has this connector's `WriterID` in a header.
+    /// True if this record is an insert or an update that another producer may have written.
+    ///
+    /// The connector puts its unique ID (`WriterID`) into a header of its records. The value is false if the record has
+    /// that ID and belongs to one of the tables that are being verified.
     package var mayBeForeign = false
 
     package init(partition: Int, offset: Int64, timestamp: Int64, isInWindow: Bool) {

@@ -27,9 +27,10 @@ final class TopicScanner {
         self.init(services, admin: admin)
     }
 
-    /// Creates a scanner that reads the topics of a connector for a verification. If a source connector writes to
-    /// another cluster, the scanner connects with the connector's producer settings, because a source connector has no
-    /// consumer settings.
+    /// Creates a scanner that reads a connector's topics, so that they can be compared with database tables.
+    ///
+    /// The scanner normally connects with the consumer settings. If a source connector writes to another Kafka cluster,
+    /// the scanner uses the producer settings instead, because only these settings have that cluster's address.
     convenience init(verifying services: PluginServices) throws(ConnectError) {
         let isRemote =
             services.setup.plugin.kind != .sink

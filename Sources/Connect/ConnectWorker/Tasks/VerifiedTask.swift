@@ -27,26 +27,28 @@ struct Correction {
 /// outdated, and the task drops them.
 final class VerifiedTask: Sendable {
     struct RepairSummary {
-        /// The number of row corrections that the task has written to each topic.
+        /// For each topic, the number of corrections that the task has written. A correction makes the topic match the
+        /// database table for one row.
         var counts: [Identifier: Int64] = [:]
-        /// True if the task has dropped the repair records of a row, because the task may have captured a newer change
-        /// of that row. A captured truncate event counts as such a change.
+        /// True if the task has skipped the correction of at least one row. The task skips a correction if the row may
+        /// have changed since the repair began, or if a table was truncated during that time.
         var hasOmissions = false
     }
 
     private struct Repair {
         let topics: Set<Identifier>
-        /// A Bloom filter with the encoded keys of the rows that the task has seen change since the repair began. If a
-        /// changed row has no key, the task inserts two hashes instead: the hash of the row before the change, and the
-        /// hash of the row after the change.
+        /// A Bloom filter of the table rows that have changed since the task began to repair its topics.
+        ///
+        /// For each change event, the task adds the encoded record key to the filter. If the event has no key, the task
+        /// adds the hashes of the old row and the new row instead.
         var changedKeys = KeyFilter()
         /// True if the task has polled a truncate event since the repair began. That event may affect any row.
         var hasSeenTruncateEvent = false
         /// The row corrections that wait for the task to write them.
         var queue: [Correction] = []
         var queuedBytes = 0
-        /// True if the task has written repair records that Kafka has not acknowledged yet, or whose transaction is not
-        /// committed yet.
+        /// True while the task's writes of corrected rows are pending. A write is pending until Kafka has acknowledged
+        /// it and its transaction, if any, has been committed.
         var isUnconfirmed = false
         var summary = RepairSummary()
     }

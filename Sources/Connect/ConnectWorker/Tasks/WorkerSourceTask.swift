@@ -38,11 +38,12 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private var reportedConverters: Set<String> = []
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
-    /// The state of table verification, which compares database tables with their topics. Only change data capture
-    /// tasks have this state.
+    /// The state for verifying that database tables match their topics, or nil if this task is not a change data
+    /// capture task.
     ///
-    /// `task` is shared with the verification threads. `publishedVersion` identifies the verification results
-    /// (`TableCheckTracker`) that the task's status currently shows.
+    /// - `task` is the state that this task shares with the verification threads.
+    /// - `publishedVersion` is the value of `TableCheckTracker.version` when the verification results were last
+    ///   published in the task's status.
     private var verified: (task: VerifiedTask, publishedVersion: Int?)?
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {

@@ -6,10 +6,12 @@ internal import Model
 internal import Patterns
 internal import Records
 
-/// The comparison of a sink's tables with its topics (docs/design/capture.md).
+/// Checks that the database tables of a sink connector match the topics that the connector reads
+/// (docs/design/capture.md).
 ///
-/// The tables lag behind the topics, so a row may match any record in a *window* of offsets. The window starts at the
-/// offsets that the sink has committed before the table scan, and ends at the topics' end offsets after the scan.
+/// The tables lag behind the topics, so a row does not have to match the latest record of its key. The row may match
+/// any value that its key had within a range of offsets, called the *window*. The window runs from the sink's committed
+/// offsets before the table scan to the topics' end offsets after the scan.
 final class SinkVerification {
     private static let rowsPerProgressReport: Int64 = 1_024
 

@@ -4,17 +4,19 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// One pass that reads captured tables and their topics, and adds the rows and the records to a new `TableComparison`
-/// (docs/design/capture.md). Each row first passes through the connector's transforms and converters, so that it has
-/// the same form as a record.
+/// Reads a source connector's database tables and topics once, and passes the rows and the records to a new
+/// `TableComparison` (docs/design/capture.md). Each row first goes through the connector's transforms and converters,
+/// so that the row has the same form as a record.
 ///
-/// A row can change during the scan, and the change reaches the topic only later. The comparison therefore accepts any
-/// version that the row has in the topic within a *window* of offsets. The window starts at the topic's end offsets
-/// before the table scan. It ends where the connector has delivered every change that the scan may have seen.
+/// Rows can change during the scan, so a scanned row does not have to match the latest record of its key. The row may
+/// match any value that its key had within a range of offsets, called the *window*. The window starts at the topic's
+/// end offsets before the scan. The window ends once the connector has written all changes that were made during the
+/// scan.
 final class SourceScan {
-    /// What `SourceScan` knows about a topic after reading the tables whose change events go to that topic.
+    /// Information about one topic, which the scan collects while it reads the topic's source tables.
     private struct ScannedTopic {
-        /// The ID under which `TableComparison` groups this topic with the tables whose change events go to the topic.
+        /// The index that identifies this topic in `TableComparison`. That type treats a topic and its source tables as
+        /// one group.
         let group: Int
         /// The record layout of each table that is written to the topic. Either all these tables have a key, or no
         /// table has a key.
@@ -23,16 +25,17 @@ final class SourceScan {
         var hasOneTable = false
     }
 
-    /// The row keys that the connector examines when it repairs topics that differ from their tables. A comparison of
-    /// the tables with the topics runs before the repair. The repair examines only the keys that this comparison could
-    /// not confirm as matching.
+    /// The rows that the connector must examine to repair a topic that differs from its database table.
+    ///
+    /// Before a repair, the connector compares the table with the topic. The repair skips the rows that matched in this
+    /// comparison, and examines all other rows.
     struct RepairScope {
-        /// The row keys that the repair must examine. A key is included if its table row does not match its record in
-        /// the topic. A key is also included if its row changed during the table scan, and so could not be compared.
+        /// The keys of the rows that the connector must examine when it repairs the topic:
+        /// - The rows that differ between the database table and the topic.
+        /// - The rows that could not be compared, because they changed during the table scan.
         var keys = KeyFilter()
-        /// For each topic, an index of the latest record of each key. An index also shows which of these records
-        /// matched their table rows when the connector compared the tables with the topics. When the connector later
-        /// repairs a topic, it skips the matching records without decoding them.
+        /// For each topic, an index of the latest record of each key. The index marks the records that have matched
+        /// their rows in the database table. The repair of the topic skips the marked records without decoding them.
         var indexes: [String: EncodedRowIndex] = [:]
     }
 
@@ -48,10 +51,11 @@ final class SourceScan {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
     private let router: TableRouter
-    /// The row keys to compare if this scan is part of a repair, which corrects topics that differ from their database
-    /// tables. During a repair, the scan also keeps the encoded records, because the repair may have to write them.
+    /// The row keys to repair, or nil if this scan is not part of a repair. A repair corrects topics that differ from
+    /// their database tables.
     ///
-    /// The value is nil if the scan is not part of a repair. The scan then compares all keys.
+    /// During a repair, the scan compares only these keys. The scan also keeps their encoded records, because the
+    /// repair may have to write these records to the topic.
     private let repair: RepairScope?
     private var topics: [String: ScannedTopic] = [:]
     /// For each topic, an index of the latest record of each key. The scan encodes each table row and looks it up in
@@ -157,8 +161,9 @@ final class SourceScan {
                     do throws(ConnectError) {
                         return try decodeKey(of: ProducerRecord(copying: record))
                     } catch {
-                        // Return nil for a record that cannot be decoded, which disables the index. The comparison of
-                        // the table with its topic reads the record again later, and reports the error then.
+                        // The record's key cannot be decoded. Return nil, which makes `index` unusable. The index is
+                        // only an optimization, so the table is still compared with its topic. That comparison reads
+                        // this record again and reports the error.
                         guard error.kind == .data else { throw error }
                         return nil
                     }
@@ -177,11 +182,11 @@ final class SourceScan {
             // If `TableRouter` failed to determine the table's topic earlier, throw that error now. `table.topic` is
             // only a guess in that case, so continuing could compare the table with the wrong topic.
             if let failure = table.routingFailure { throw failure }
-            // Read a sample change event from the table. A later repair of the topic copies this event's metadata into
-            // the delete events that it writes.
+            // Build a sample change event for the table. A later repair of the topic may have to write delete events,
+            // which copy their timestamps and other metadata from this sample.
             //
-            // Read the sample only after the topics' end offsets have been fetched. With an earlier sample, the delete
-            // events could look older than the records that are already in the topic.
+            // This call must come after the topics' end offsets have been fetched. Otherwise, these delete events could
+            // look older than the records that are already in the topic.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 let layout = try RecordLayout(
@@ -236,9 +241,9 @@ final class SourceScan {
             guard repair?.keys.mayContain(row.key) != false else { return }
             let payload = repair == nil ? [] : Correction(record, for: event).payload
             try session.comparison.add(row, to: group, payload: payload)
-            // An earlier row has the same key as the current row. That earlier row matched its record in the topic, so
-            // the scan did not pass it to the comparison. However, the comparison must receive two rows to report a
-            // duplicate key. Add the current row a second time to trigger that report.
+            // `duplicatesMatchedRow` means that an earlier row had the same key. That row was never added to the
+            // comparison, because it matched its Kafka record byte for byte. The comparison needs two rows to detect a
+            // duplicate key, so add the current row a second time.
             if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows in the same way as the task does. If the conversion loses a column value, the value is
@@ -263,8 +268,8 @@ final class SourceScan {
         nextProbe = session.services.uptime + Self.lockProbeInterval
     }
 
-    /// Returns the record that the task would write for an event. Returns nil if this scan is part of a repair and the
-    /// event's key needs no repair.
+    /// Returns the Kafka record that the connector's task would write for the change event `event`. If the table is
+    /// being scanned to repair its topic, this method returns nil for keys that need no repair.
     private func expectedRecord(for event: ConnectRecord, in topic: String)
         throws(ConnectError) -> ProducerRecord?
     {
@@ -280,7 +285,8 @@ final class SourceScan {
         return try session.encode(record)
     }
 
-    /// Decodes the record that the scan has encoded for a table row, and returns the row as a consumer would see it.
+    /// Returns a table row as a consumer would see it, by decoding `record`. `record` is the row serialized as a Kafka
+    /// record.
     private func decodeRow(of record: ProducerRecord, layout: RecordLayout) throws(ConnectError)
         -> DigestedRow
     {

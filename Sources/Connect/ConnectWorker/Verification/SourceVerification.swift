@@ -2,8 +2,9 @@ internal import ConnectAPI
 internal import ConnectVerification
 internal import Model
 
-/// The verification of a capture connector (docs/design/capture.md). It compares the selected tables with their
-/// topics, repairs the topics on request, and records the outcomes for the status of the connector's task.
+/// Verifies that the topics of a change data capture connector match their database tables (docs/design/capture.md). On
+/// request, this class also repairs the topics. It records the results, so that the status of the connector's task can
+/// show them.
 final class SourceVerification {
     /// The maximum number of repairs in one verification. Several repairs may be necessary, because a repair skips the
     /// keys that change while it runs.
@@ -137,9 +138,9 @@ final class SourceVerification {
         try reader.markLogPosition()
         var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
-            // The connector's task is not running on this worker. If no other worker runs the task either,
-            // `waitUntilMarkIsReached` below would wait in vain for the task to catch up with the database. So compare
-            // the tables with their topics first, and wait only if they differ.
+            // The connector's task is not running on this worker, and may not be running at all. Waiting for the task
+            // to catch up with the database could therefore be futile. Compare the tables with their topics without
+            // waiting, and return early if they already match.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, scope) }
@@ -167,10 +168,11 @@ final class SourceVerification {
                     "differingRows": result.differingCount, "repairedRows": result.repairedCount,
                     "skipCause": result.skipCause ?? "",
                 ])
-            // A final result that shows differences can be incomplete, for example if concurrent writes have prevented
-            // the comparison or the repair of some rows. In that case, first record the differences found so far, so
-            // that the table's status shows them. Then record the comparison as failed, which schedules a retry after a
-            // backoff.
+            // Retry if the comparison found differences, but some rows could not be compared or repaired, for example
+            // because of concurrent writes. In that case, call `tracker.record` twice:
+            //
+            // 1. The first call shows the differences in the table's status.
+            // 2. The second call reports a failure, which schedules the retry after a backoff.
             let needsRetry =
                 token != .intermediate && result.differingCount > 0
                 && (result.hasUndecidedKeys || isRepairUnfinished || dependsOnFailedRouting(result))
@@ -200,12 +202,12 @@ final class SourceVerification {
         return result.hasFindings ? Self.undecided : .equal
     }
 
-    /// Returns true if the comparison of a table with its topic was incomplete for a temporary reason, and must be
-    /// repeated.
+    /// Returns true if the comparison of a table with its topic may have been inconclusive because of a failed topic
+    /// lookup. The caller then schedules a new comparison.
     ///
-    /// The verification looks up which topic each table writes to. If this lookup fails for another table, that table
-    /// might write to the compared topic too. The comparison then has to skip the records that could belong to either
-    /// table. The lookup often fails only while a DDL statement is running, so a later comparison can be complete.
+    /// The worker looks up the topic of each table. If the lookup fails for another table, that table might write to
+    /// the compared topic too. The comparison must then skip the records that could belong to the other table. Such a
+    /// lookup failure is often temporary, for example during a DDL statement.
     private func dependsOnFailedRouting(_ result: TableComparisonResult) -> Bool {
         router.isProvisional && result.skipCause == InconclusiveCause.foreignRecord.reason
     }

@@ -26,12 +26,11 @@ final class TableRouter {
         (self.session, self.reader) = (session, reader)
     }
 
-    /// True if it is still unknown whether the connector's transforms reroute any table's events to a different topic.
-    /// Rerouting matters because it can make several tables share one topic.
+    /// True if it is still unknown whether the connector's transforms route any table to a different topic.
     ///
-    /// The router needs a sample row of a table to determine the table's topic. The value is true if the query for a
-    /// sample row has failed for at least one table, and none of the other tables is rerouted. The query may succeed in
-    /// a later verification.
+    /// The router needs a sample row to determine a table's topic. This value is true if the router has found no
+    /// rerouted table so far, but has failed to query a sample row of at least one table. That query may succeed in a
+    /// later verification.
     var isProvisional: Bool { hasUnroutedTable && !hasReroutedTable }
 
     /// Returns the tables that were selected for verification. The result also includes every other table that shares a
@@ -52,11 +51,11 @@ final class TableRouter {
         return routed.filter { topics.contains($0.topic) }
     }
 
-    /// Returns true if the connector's transforms may route a table's events to a different topic, so that several
-    /// tables could share one topic.
+    /// Returns true if several tables could share one topic, because the connector's transforms may change the topic
+    /// names.
     ///
-    /// Call this method after the verification has read the tables' rows. The result then also covers the tables that
-    /// were created during the verification.
+    /// Call this method after all table rows have been read, so that the result also covers tables that were created in
+    /// the meantime.
     func mayMergeTables() throws -> Bool {
         guard !session.pipeline.steps.isEmpty else { return false }
         for table in try reader.tables()

@@ -5,16 +5,21 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// One repair of a capture connector's topics (docs/design/capture.md). The repair compares the differing keys again,
-/// and has the connector's task write a snapshot event or a delete event for each key that still differs. It then reads
-/// the new records of the topics, to confirm that the differences have disappeared.
+/// One attempt to repair the topics of a change data capture connector (docs/design/capture.md). A repair follows a
+/// comparison that has found rows that differ between a database table and its topic. The repair has three steps:
+///
+/// 1. Repeat the comparison for these rows.
+/// 2. Make the connector's task write a snapshot event or a delete event for each row that still differs.
+/// 3. Read the new records from the topics, and confirm that the rows now match.
 struct TopicRepair {
     struct Outcome {
-        /// The results of comparing the repaired keys again after the repair, including the number of corrected rows.
+        /// The results of comparing the tables with their topics after the repair. This comparison covers only the
+        /// repaired keys. The results include the number of corrected rows.
         var results: [TableComparisonResult] = []
-        /// The reason why the repair could not delete some rows from a topic, by topic.
+        /// Maps a topic name to the reason why the repair could not write delete records for some rows.
         var obstacles: [String: String] = [:]
-        /// True if concurrent changes have prevented some corrections, so that another repair may succeed.
+        /// True if some rows were not corrected because they changed during the repair. Repeating the repair may
+        /// correct these rows.
         var isUnfinished = false
     }
 
@@ -37,15 +42,16 @@ struct TopicRepair {
         defer { task.endRepair() }
         let scan = SourceScan(session, reader: reader, router: router, repairing: scope)
         try scan.readTables(tables)
-        // Before the repair writes the scanned rows to the topics, wait until the task has delivered the events of all
-        // changes that the table scan has seen.
+        // The table scan may have read changes that have not reached the topics yet. Wait until the task has written
+        // the events for these changes, and only then repair the topics.
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
         var outcome = Outcome()
-        // Write the deletions of surplus rows first, and the corrected rows afterward. In the opposite order, a
-        // deletion could remove a corrected row from a consumer's copy of the table. This can happen even if the two
-        // records have different keys. For example, after a column was added to the primary key, a consumer may treat
-        // the old key and the new key as the same row.
+        // Write the delete events first, and the corrected rows afterward, so that a delete event cannot remove a
+        // corrected row from a consumer's copy of the table.
+        //
+        // The order matters even for different keys. For example, if a column was added to the primary key, the repair
+        // deletes a row's old key and writes its new key. A consumer may treat both keys as the same row.
         _ = try session.compareTablesWithTopics(onDifference: { difference in
             guard difference.inTopic.count > difference.inTable.count else { return }
             let last = try Correction(payload: difference.inTopic.payload).records[0]
@@ -93,12 +99,12 @@ struct TopicRepair {
         }
     }
 
-    /// Queues delete events for a row that the table no longer has, or of which the topic has more copies than the
-    /// table.
+    /// Queues delete events for a row that occurs more often in the topic than in the table.
     ///
-    /// A table without a key can have identical rows. If the topic has too many copies of a row, this method deletes
-    /// all copies, and then writes as many copies as the table has. This also gives the correct result for a consumer
-    /// that has discarded the duplicates, or that applies one delete event to all identical rows.
+    /// Either the table no longer has the row, or the table has no key and has fewer identical copies of the row. In
+    /// the second case, this method deletes all copies, and then writes the correct number of copies again. Deleting
+    /// only the extra copies would be unsafe, because a consumer may have discarded the duplicates, or may apply one
+    /// delete event to all copies.
     private func deleteSurplusRows(
         _ difference: TableComparison.DifferingKey, with records: [ProducerRecord]
     ) throws {
@@ -153,10 +159,11 @@ extension RecordHeader {
     }
 }
 
-/// The serialization of a `Correction`. A correction is the set of Kafka records that repair one table row in a topic.
+/// The serialization of a `Correction`.
 ///
-/// While `TableComparison` compares a table with its topic, it stores serialized corrections for a later repair. Only
-/// corrections that consist of a single record are serialized.
+/// If a table row differs from its copy in a topic, the correction holds the Kafka records that repair the topic.
+/// `TableComparison` stores corrections in serialized form until the repair runs. The format supports only corrections
+/// with a single record.
 extension Correction {
     /// Creates a correction that repairs one row in a topic by writing `record`.
     ///

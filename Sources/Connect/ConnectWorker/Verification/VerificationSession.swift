@@ -13,7 +13,8 @@ struct VerificationOptions: Equatable {
     /// The names of the tables to compare. An empty list selects all tables.
     var tables: [String] = []
     var repairs = false
-    /// True if the user has consented to a repair that `RepairPlan` classifies as large.
+    /// True if the user allows the verification to repair a topic even if many rows differ from the database table.
+    /// `RepairPlan.isLarge` defines the threshold.
     var acceptsLargeRepairs = false
     /// The maximum number of rows and records that a background check reads per second. The value is nil for a
     /// verification that a user has started, which has no rate limit.
@@ -191,8 +192,8 @@ final class VerificationSession {
         }
     }
 
-    /// Waits until `isDone` returns true, which depends on the progress of the connector's task. Throws if the task
-    /// ends or stalls first.
+    /// Waits for the connector's task to make progress, until `isDone` returns true. Throws if the task ends or stalls
+    /// first.
     func waitForTask(_ activity: String, until isDone: () throws -> Bool) throws {
         let start = services.uptime
         while try !isDone() {

@@ -2,12 +2,12 @@ internal import Bytes
 internal import Cryptography
 internal import Model
 
-/// The rules that tie the response of an OpenID Connect provider to the browser that started the login. The type
+/// Checks that the response of an OpenID Connect provider arrives in the same browser that started the login. The type
 /// performs no I/O.
 ///
-/// The console stores nothing for a login in progress, so anonymous clients cannot evict the logins of other users.
-/// Instead, the browser keeps a random value (the *ticket*) in a cookie, and the login's secrets are derived from that
-/// ticket and the console's key.
+/// The browser keeps a random value (the *ticket*) in a cookie. The console derives the login's secrets from the ticket
+/// and a secret key, so it needs no table of logins in progress. Anonymous clients could fill such a table, and thereby
+/// evict the logins of other users.
 struct OpenIDAttempts {
     /// The time that a user has to log in at the provider.
     static let lifetime = Duration.minutes(10)

@@ -12,13 +12,15 @@ internal import TextFormats
 /// A method throws `login_failed` if the provider has rejected the request or sent invalid tokens, and `unavailable` if
 /// a later request may succeed.
 actor OpenIDClient {
-    /// The maximum number of concurrent exchanges of an authorization code for tokens. Anonymous clients can trigger
-    /// these exchanges. The limit is half of the HTTP client's threads, so that the exchanges cannot delay token
-    /// refreshes.
+    /// The maximum number of concurrent requests that exchange an authorization code for tokens.
+    ///
+    /// Anonymous visitors can trigger these requests. The limit lets the requests occupy only half of the HTTP client's
+    /// threads. The other half stays available for refreshing the tokens of logged-in users.
     private static let exchangesMax = 8
     private static let requestTimeout = Duration.seconds(8)
-    /// The time for which the discovery document is reused. The time is short, so that the login page reports a
-    /// provider that is down instead of sending the browser there.
+    /// How long the console caches the provider's discovery document. The time is short, because fetching the document
+    /// also checks that the provider is up. If the provider is down, the login page shows an error and does not
+    /// redirect the browser to the provider.
     private static let discoveryMaxAge = Duration.seconds(2)
     private static let responseBytesMax = 256 << 10
     private static let parameterBytesMax = 8 << 10

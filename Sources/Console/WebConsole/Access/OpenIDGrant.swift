@@ -2,9 +2,10 @@ internal import Model
 internal import SASL
 internal import Synchronization
 
-/// The current tokens of one session that was started with OpenID Connect. The session's Kafka clients read the access
-/// token whenever they authenticate, so a token refresh needs no new clients, and their connections and cached data
-/// remain.
+/// The current OpenID Connect tokens of one console session.
+///
+/// The session's Kafka clients read the current access token each time they authenticate. After a token refresh, the
+/// session can therefore keep the same clients, with their connections and cached data.
 struct OpenIDGrant: Sendable {
     private final class Storage: Sendable {
         let tokens: Mutex<OpenIDTokens>

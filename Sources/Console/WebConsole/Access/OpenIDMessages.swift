@@ -102,9 +102,10 @@ struct OpenIDTokens: Sendable {
     let refreshToken: String?
     private let idToken: String?
 
-    /// Parses a successful response of the token endpoint.
+    /// Parses a successful response from the identity provider's token endpoint.
     ///
-    /// - Parameter previous: The refresh token in the request. It stays valid unless the response replaces it.
+    /// - Parameter previous: The refresh token that the console sent in the request, if any. If the response has no new
+    ///   refresh token, the console keeps using `previous`.
     init(_ response: JSONValue, refreshing previous: String? = nil) throws(APIError) {
         guard let text = response["access_token"]?.string, let expiry = JWT(text[...])?.time("exp")
         else {

@@ -81,9 +81,11 @@ actor SessionStore {
         _ login: LoginRequest, to base: ClientConfiguration, attempt: LoginThrottle.Attempt
     ) async throws -> NewSession {
         guard loginCount < Self.concurrentLoginsMax else { throw APIError.tooManyLogins }
-        // Do not throttle a login with OpenID Connect, because the provider has already authenticated the user. Behind
-        // a proxy, all browsers share one address, so the failed logins of any visitor would otherwise block single
-        // sign-on.
+        // Do not throttle a login with OpenID Connect, because the provider has already authenticated the user.
+        //
+        // Throttling could also lock users out. The throttle counts failed logins per client address, and behind a
+        // proxy all browsers share one address. One visitor's failed logins could then block single sign-on for
+        // everyone.
         let counters = login.grant == nil ? throttle.counters(for: attempt) : []
         if let wait = throttle.begin(counters, now: SystemClock.monotonic()) {
             throw APIError(rejection: .tooManyFailedLogins(retryAfter: wait))
@@ -215,9 +217,11 @@ actor SessionStore {
         verifier = nil
     }
 
-    /// Refreshes a session's tokens until the session ends. This method ends the session if the provider rejects a
-    /// refresh, or if the access token expires. The token expires if the provider is unavailable or has issued no
-    /// refresh token.
+    /// Refreshes a session's tokens periodically until the session ends. This method ends the session itself in two
+    /// cases:
+    ///
+    /// - The identity provider rejects a refresh.
+    /// - The access token expires, because the provider is unavailable or has issued no refresh token.
     private func refreshTokens(_ grant: OpenIDGrant, ofSession id: String, principal: String) async
     {
         var cause = "The access token has expired."

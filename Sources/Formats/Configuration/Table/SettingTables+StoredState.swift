@@ -1,8 +1,11 @@
-/// The configs in which Martlet stores its own state (docs/design/formats.md). Config records hold this state because
-/// Apache Kafka can read them, whereas a new record type would stop a Kafka node.
+/// The configs in which Martlet stores its own state (docs/design/formats.md). Martlet uses ordinary config records for
+/// this state, because an Apache Kafka node would fail on an unknown type of metadata record.
 ///
-/// These configs are not settings. DescribeConfigs returns them only to a request that names them, AlterConfigs keeps
-/// them if a request omits them, and neither the documentation nor the hints for misspelled names mention them.
+/// These configs are not meant for users, and get special treatment:
+///
+/// - DescribeConfigs returns them only if the request asks for them by name.
+/// - AlterConfigs keeps them even if the request omits them.
+/// - They do not appear in the documentation, or in the suggestions for misspelled config names.
 extension SettingTables {
     /// Returns true if the config `name` holds state that Martlet stores, rather than a user's setting.
     public static func isStoredState(_ name: String) -> Bool {
@@ -13,8 +16,10 @@ extension SettingTables {
 
     private static let deletedTieredTopicsName = "remote.log.storage.deleted.topics"
 
-    /// The names of the configs that hold Martlet's own state. `restore.plan` has no `Setting` definition for
-    /// validation, because only `martlet restore` writes that config, directly into the metadata.
+    /// The names of the configs in which Martlet stores internal state.
+    ///
+    /// All names except `restore.plan` come from the `Setting` definitions that validate config changes. `restore.plan`
+    /// needs no such definition, because `martlet restore` writes this config directly into the metadata.
     private static let storedStateNames = Set(
         (clusterState + topicState).map(\.name) + [RestoreSettings.planName])
 

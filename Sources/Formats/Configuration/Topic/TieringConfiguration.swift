@@ -24,7 +24,7 @@ extension BrokerSettings {
         flag("remote.log.storage.system.enable") || text("remote.log.storage.url") != nil
     }
 
-    /// The grace period between the deletion of a remote segment and the removal of its objects.
+    /// The grace period for which the objects of a deleted remote segment remain in the object store.
     ///
     /// The value is `remote.log.delete.delay.ms`. If the operator has set only `log.segment.delete.delay.ms`, that
     /// setting applies instead.

@@ -10,11 +10,14 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// All records below this offset were durable before the log was opened. The offset comes from the write-ahead
-    /// journal of the log directory, and not from the checkpoint files or the log's manifest file.
+    /// The offset below which all records were durable before the log was opened, according to the log directory's
+    /// write-ahead journal.
     public var durableEnd = Offset.zero
-    /// An offset below which this log may have lost records. Nil means that no loss is suspected. Zero means that a
-    /// loss is suspected, but that the affected offsets are unknown.
+    /// The extent of a suspected loss of records in this log:
+    ///
+    /// - Nil: no loss is suspected.
+    /// - Zero: records may be lost, but their offsets are unknown.
+    /// - Any other offset: records below that offset may be lost.
     ///
     /// A loss is suspected if records are missing from the write-ahead journal, or if the journal replay could not
     /// write records to the log.

@@ -14,8 +14,10 @@ public struct SwapEvidence {
     private let deletedLogs: Set<Substring>
     private let deletedPartitions: Set<Substring>
     private let currentPartitions: Set<Substring>
-    /// The current logs, keyed by `<topic>-<partition>`. A long topic name is shortened in the key, exactly as in the
-    /// directory name of a deleted log.
+    /// The partitions' current logs (as opposed to future or deleted logs), keyed by `<topic>-<partition>`.
+    ///
+    /// The keys are matched against the directory names of deleted logs. Those names shorten a long topic name, so the
+    /// keys shorten it in the same way.
     private let currentLogs: [Substring: [(partition: TopicPartition, path: String)]]
 
     public init(in contents: some Collection<LogDirectory.Contents>) {
@@ -28,10 +30,10 @@ public struct SwapEvidence {
         }
     }
 
-    /// Returns the partition's current logs in all log directories, sorted by path. The caller can check whether one of
-    /// these logs has replaced the deleted log at `path`.
+    /// Returns the current logs that belong to the same partition as the deleted log at `path`. Any of these logs may
+    /// have replaced the deleted log. The result covers all log directories, and is sorted by path.
     ///
-    /// - Parameter path: The directory of a deleted log of the partition. The directory's name ends in `-delete`.
+    /// - Parameter path: The directory of a deleted log. The directory's name ends in `-delete`.
     public func possibleReplacements(ofLogAt path: String)
         -> [(partition: TopicPartition, path: String)]
     {
@@ -39,8 +41,10 @@ public struct SwapEvidence {
             .sorted { $0.path < $1.path }
     }
 
-    /// Returns true if the future log at `path` is complete. A future log is known to be complete if the log that it
-    /// replaces has already been renamed to a `-delete` name with the future log's unique ID.
+    /// Returns true if the future log at `path` is known to be complete.
+    ///
+    /// When a future log is complete, the broker renames the directory of the partition's current log. The new name
+    /// contains the future log's unique ID and ends in `-delete`. This method checks whether such a directory exists.
     public func isComplete(futureLogAt path: String) -> Bool {
         deletedLogs.contains(Self.nameWithoutSuffix(path))
     }
@@ -50,11 +54,12 @@ public struct SwapEvidence {
         deletedPartitions.contains(Self.partitionName(Self.nameWithoutSuffix(path)))
     }
 
-    /// Returns the paths in `deleted` whose files can be removed. Each path is a log with the `-delete` suffix.
+    /// Returns the logs in `deleted` that are safe to remove from disk. Each element is the path of a log with the
+    /// `-delete` suffix.
     ///
-    /// While a log directory is unreadable, a `-delete` log may be the only readable copy of its partition, because the
-    /// future log that replaced it may be in the unreadable directory. A `-delete` log is then removable only if a
-    /// readable directory has a current log for the same partition.
+    /// If all log directories are readable, all these logs are safe to remove. Otherwise, a `-delete` log may be the
+    /// only readable copy of its partition, because its replacement may be in an unreadable directory. The method then
+    /// returns a `-delete` log only if the partition's current log is in a readable directory.
     public func removable(_ deleted: [String], areAllDirectoriesReadable: Bool) -> [String] {
         guard !areAllDirectoriesReadable else { return deleted }
         return deleted.filter {
@@ -83,16 +88,16 @@ extension LogDirectory.Contents {
         of name: TopicPartition, from path: String, to target: String, among all: [Self]
     ) {
         logs.append((name, target))
-        // The future log is now the current log, so it needs the partition's entries in the checkpoint files. These
-        // entries are in the log directory of the replaced log, so search all log directories.
+        // The renamed log inherits the checkpointed offsets of the log that it replaces. The replaced log may have been
+        // in another log directory, so search the checkpoint files of all log directories.
         func row(_ rows: KeyPath<Self, [TopicPartition: Offset]>) -> Offset? {
             all.compactMap { $0[keyPath: rows][name] }.max()
         }
         recoveryPoints[name] = row(\.recoveryPoints)
         logStarts[name] = row(\.logStarts)
         highWatermarks[name] = row(\.highWatermarks)
-        // Clear the cleaner offset, because it shows how far the replaced log was compacted. The future log that
-        // replaces it may have been copied from the leader, and the leader may not have compacted that far.
+        // Clear the log cleaner's checkpoint offset, because that offset belongs to the old log. The future log may be
+        // a copy of the leader's log, which may be less compacted than the old log was.
         cleanerOffsets[name] = nil
         futures.removeAll { $0.path == path }
     }

@@ -9,14 +9,13 @@ extension LogDirectory {
         return try JournalFile.status(in: path, on: fileSystem) != .hasLiveEntries
     }
 
-    /// Durably creates the `KafkaGuard` subdirectory. This subdirectory keeps Apache Kafka from starting until Martlet
-    /// has made the log files ready for Kafka. Call this method before the first change to a log, and before the clean
-    /// shutdown marker is removed.
+    /// Durably creates the `KafkaGuard` subdirectory, which prevents Apache Kafka from starting on this log directory.
+    /// Call this method before the first change to a log, and before the clean shutdown marker is removed.
     ///
-    /// A broker that starts and finds the subdirectory expects a valid write-ahead journal. If the journal is missing
-    /// or corrupt, the broker assumes that records may have been lost. But no records can be lost if the previous
-    /// process stopped cleanly or had the journal disabled. To avoid a false alarm in those two cases, this method
-    /// first creates an empty journal if there is no valid journal.
+    /// Once the subdirectory exists, a startup treats a missing or corrupt write-ahead journal as a sign of lost
+    /// records. However, the journal held no records if the previous process stopped cleanly or had the journal
+    /// disabled. To avoid a false alarm in these two cases, this method first replaces a missing or corrupt journal
+    /// with an empty journal.
     ///
     /// - Parameter salt: A random value for the header of a new journal.
     public func createGuard(salt: @autoclosure () -> UInt32) throws(LogError) {

@@ -55,7 +55,8 @@ public final class Journal: Sendable {
         var commits: [Waiter] = []
         var drains: [Waiter] = []
         var isClosed = false
-        /// The time at which the flusher received the journal write in progress, or nil if there is no such write.
+        /// The time at which the current write to the journal file was submitted for background I/O, or nil if no write
+        /// is in progress.
         var writingSince: Instant?
 
         /// Removes the first `count` waiters from `commits` and returns them. Each waiter represents a call of `submit`
@@ -127,10 +128,10 @@ public final class Journal: Sendable {
         protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Prevents the journal from discarding the entries that it writes from now on. To protect an entry, call this
-    /// method before passing the entry to `submit`. `releaseGroups` ends the protection.
+    /// Makes the write-ahead journal keep all new entries until `releaseGroups` is called. Call this method before you
+    /// `submit` an entry that must be kept.
     ///
-    /// - Returns: The journal position at which the protected entries start, or nil if the journal is not open.
+    /// - Returns: The journal position from which entries are kept, or nil if the journal is not open.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
 
     /// Lets the journal discard the entries before the journal position `position`, or all entries if `position` is
@@ -227,8 +228,8 @@ public final class Journal: Sendable {
         // previous sync.
         if let write = work.write { perform(write, on: loop) }
         for waiter in work.durableCommits {
-            // Calling the completion directly is safe, because this `for` loop runs only in the callback that follows a
-            // disk sync. The completion therefore never runs reentrantly inside a call of `submit`.
+            // A completion must not run inside a call of `submit`. The direct call below is safe, because
+            // `durableCommits` has entries only when this method is called from the callback of a finished disk sync.
             if waiter.loop === loop { waiter.completion(true) } else { post(true, to: waiter) }
         }
         post(false, to: work.failed)

@@ -123,14 +123,13 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Returns the header to write when the journal is emptied.
+    /// Returns a header that empties the journal without shrinking the journal file, if possible. The file then need
+    /// not grow again.
     ///
-    /// Normally the journal file keeps its size, so that it does not have to grow again. The result is then a copy of
-    /// `empty` in which `initializedBytes` (how much of the file has been written) keeps its current value. If the
-    /// journal is damaged, or if its capacity or format has changed, this method returns `empty` itself.
-    ///
-    /// - Parameter empty: The header of an empty journal. It has a new random salt, so the old entries that remain in
-    ///   the file are invalid under this header.
+    /// - Parameter empty: The header of an empty journal. It has a new random salt, which invalidates the old entries
+    ///   in the file.
+    /// - Returns: A copy of `empty` that keeps the file's current `initializedBytes`. Returns `empty` unchanged if the
+    ///   file cannot be reused, for example because the file is damaged or the journal's capacity has changed.
     func keepingRing(in empty: JournalHeader) throws(LogError) -> JournalHeader {
         guard let header, header.capacity == empty.capacity, header.salt != empty.salt,
             header.initializedBytes > 0,
@@ -139,9 +138,11 @@ public struct JournalFile: Sendable {
         else { return empty }
         var kept = empty
         kept.initializedBytes = header.initializedBytes
-        // The old entries stay in the file. Read the file as the next startup would, with the new header `kept`, and
-        // check that the journal appears empty and undamaged. The `guard` above does not prove this, because it reads
-        // with the old header, which starts the reading at a different position.
+        // The old entries remain in the file. Check that the next startup will nevertheless see an empty, undamaged
+        // journal, by reading the file with the new header `kept`.
+        //
+        // The `guard` above does not prove this. It has read the file with the old header, which makes the read start
+        // at a different position.
         var hasGroups = false
         return try forEachGroup(under: kept) { _ in hasGroups = true } || hasGroups ? empty : kept
     }
@@ -158,8 +159,8 @@ public struct JournalFile: Sendable {
         try sync()
         let size = Int64(JournalHeader.blockSize + empty.initializedBytes)
         if try file.size() > size {
-            // Remove the rest of the old ring buffer. It may contain a corrupt sector, which a later startup would
-            // report again.
+            // Truncate the journal file to its new size. The unused end of the file may contain a corrupt sector. If
+            // that sector stayed in the file, a later startup would report the same corruption again.
             try file.truncate(to: size)
             try sync()
         }
@@ -174,8 +175,8 @@ public struct JournalFile: Sendable {
         do throws(FileError) { try file.sync() } catch { throw error.asSyncFailure }
     }
 
-    /// Makes `next` the current header, and returns its encoding, which the caller must write as the file's first
-    /// block.
+    /// Makes `next` the journal's current header, and returns the encoded header. The caller must write these bytes as
+    /// the first block of the file.
     mutating func nextHeaderBlock(_ next: JournalHeader) -> SharedBytes {
         (header, sequence) = (next, sequence &+ 1)
         let payload = SharedBytes(joining: [[Self.version], next.encoded])

@@ -3,10 +3,12 @@ public import Journaling
 public import Model
 public import Ports
 
-/// The replay of one log directory's journal, which restores the batches that a power loss has removed from their
-/// segments. It runs before any log is opened, and can be repeated after a crash. All methods block on disk I/O.
+/// Replays the write-ahead journal of one log directory. A power loss can remove unsynced batches from the segment
+/// files, and the replay restores these batches from the journal. The replay runs before any log is opened, and can be
+/// repeated after a crash. All methods block on disk I/O.
 ///
-/// The caller must sync `unsyncedPaths`, and handle `unmatchedLogs` and `isDamaged`, before it resets the journal.
+/// Before the caller clears the journal, it must sync the paths in `unsyncedPaths`. It must also handle the problems
+/// that `unmatchedLogs` and `isDamaged` report.
 public struct JournalReplay: Sendable {
     /// A function that reads the manifest file of the log at `logPath`. It returns the log's identity and the position
     /// up to which the log is synced, or nil if the log has no valid manifest file.
@@ -15,21 +17,22 @@ public struct JournalReplay: Sendable {
     /// The journal entries of one log that the journal replay could not write to that log's segments.
     public struct UnmatchedLog: Sendable {
         public enum Cause: Sendable {
-            /// The replay cannot find the partition log to which the journal entries belong. The entries contain a log
-            /// ID, but no valid manifest file has that ID. This is normal after Apache Kafka has used the directory, or
-            /// after the log was deleted.
+            /// The replay cannot find the partition log to which the journal entries belong. Each log stores a unique
+            /// ID in its manifest file, and no log has the ID that the entries refer to. This is normal after Apache
+            /// Kafka has used the directory, or after the log was deleted.
             case noManifest
-            /// The partition log contradicts the journal entries in one of two ways:
-            /// - The log's manifest file and each journal entry record how often the log has been truncated, and the
-            ///   manifest has the lower count. The log may be an outdated copy.
+            /// The partition log conflicts with its entries in the write-ahead journal, in one of two ways:
+            ///
+            /// - The log's truncation counter is lower than the counter saved in the journal entries. The log may
+            ///   therefore be an outdated copy.
             /// - The log and the journal entries have different record batches at the same file position.
             case conflict
         }
 
-        /// The partition log to which the journal entries belong, as the entries themselves identify it.
+        /// The identity of the partition log, as stored in the journal entries.
         ///
-        /// Each entry also stores the log's generation, which counts the log's truncations. If the entries have
-        /// different generations, `source` has the highest generation.
+        /// The identity includes a generation number, which counts the log's truncations. If the entries have different
+        /// generation numbers, this property holds the highest number.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause

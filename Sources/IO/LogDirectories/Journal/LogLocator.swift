@@ -12,8 +12,8 @@ internal import Ports
 struct LogLocator {
     enum Location {
         case found(path: String, ReplayTarget)
-        /// The log to which the journal entry belongs no longer exists. A newer log of the same partition has replaced
-        /// it: the newer log has a valid manifest file with a different log ID.
+        /// The journal entry belongs to a log that no longer exists, and the partition now has a newer log. The locator
+        /// distinguishes the two logs by the unique ID that each log stores in its manifest file.
         case replaced
         case unknown
     }
@@ -21,8 +21,11 @@ struct LogLocator {
     private let fileSystem: any FileSystem
     /// The log directories in the order in which they are searched.
     private let directories: [String]
-    /// All partition logs of the node that have a valid manifest file, by log ID. The value is nil until the locator
-    /// first fails to find a journal entry's log at its usual path, `<topic>-<partition>`.
+    /// A cache of the node's partition logs, keyed by the unique ID in each log's manifest file. Logs without a valid
+    /// manifest file are omitted.
+    ///
+    /// The cache is nil at first. The locator fills it only when a log is missing from its usual path,
+    /// `<topic>-<partition>`.
     private var allLogs: [UUID: (path: String, target: ReplayTarget)]?
 
     init(in directory: String, among others: [String], on fileSystem: any FileSystem) {

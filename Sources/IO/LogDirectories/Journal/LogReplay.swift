@@ -7,14 +7,14 @@ internal import Records
 /// The replay of the journal entries of one log.
 struct LogReplay {
     let location: LogLocator.Location
-    /// The journal entries that wait to be written to the log's segments. Any bytes that the log had already synced to
-    /// its segments have been removed from these entries.
+    /// The journal entries that the replay still has to write to the log's segments. The entries omit any bytes that
+    /// are already durable in the segments.
     private var pending: [JournalEntry] = []
     /// The offset after the last batch that the replay has written to the log.
     private(set) var end: Offset?
     private(set) var writtenSegments: [String] = []
-    /// The partition of this log. The value is nil unless the replay has found batches in the journal that were missing
-    /// from the log's segments.
+    /// This log's partition if the replay has found batches to restore, and nil otherwise. A batch must be restored if
+    /// it is in the journal but missing from the log's segments.
     private(set) var restoredPartition: TopicPartition?
     private(set) var unmatched: JournalReplay.UnmatchedLog?
 

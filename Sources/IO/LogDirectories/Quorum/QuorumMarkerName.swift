@@ -1,8 +1,8 @@
 /// The names of the empty marker files that restrict a controller's participation in elections. Apache Kafka ignores
 /// these files.
 ///
-/// The name of a marker that forbids voting must not start with a dot. Otherwise, a `cp` command with a `*` wildcard
-/// would skip the marker, and a controller that starts from the copied log directory could vote.
+/// Some markers forbid the controller to vote. Their names must not start with a dot, because `cp *` skips such files.
+/// A copy of the log directory would then lack the marker, and a controller could start on that copy and vote.
 public enum QuorumMarkerName {
     /// The controller is known to have lost metadata records, and has not caught up with a leader yet.
     public static let dataLoss = "martlet_forgotten"

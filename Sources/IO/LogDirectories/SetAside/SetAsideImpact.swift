@@ -1,16 +1,18 @@
 /// The node's assessment of whether the records of a set-aside entry were committed.
 public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
-    /// Records were lost, or may have been lost. Segment files or the journal were missing at startup, and the replica
-    /// then became the leader without restoring their records.
+    /// The partition may have lost records, and the node has no copy of them. The replica found at startup that segment
+    /// files or the write-ahead journal were missing. It then became the leader before it had restored the missing
+    /// records.
     ///
-    /// In the other cases of this enum, the `SetAsideEntry` preserves data that was removed from a log. In this case
-    /// there is no data to preserve, so the entry only reports the loss.
+    /// In this case, the `SetAsideEntry` is only a report of the loss. Unlike a normal entry, it contains no saved
+    /// records.
     case lost
-    /// The partition may have lost committed data. Removed records get this assessment in these situations:
+    /// The node assumes that the removed records were committed, so their removal from the log may be a data loss. The
+    /// node makes this assumption in any of these situations:
     ///
     /// - There is evidence that the records were committed.
     /// - The leader may lack committed records, for example after an unclean leader election.
-    /// - The stored assessment of the records has been lost.
+    /// - The node has saved a copy of the records, but that copy's `impact` attribute is missing or unreadable.
     case committed
     /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
     /// unacknowledged writes.

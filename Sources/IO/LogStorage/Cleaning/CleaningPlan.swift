@@ -100,6 +100,8 @@ struct CleaningPlan: Sendable {
         return Timestamp(overflow ? .max : time)
     }
 
-    /// The time that compaction treats as the current time when it checks whether a delete horizon has passed.
+    /// The time that compaction uses to decide whether a tombstone or transaction marker has expired. The value is
+    /// normally the current time. If `ignoresDeleteHorizons` is set, the value is the earliest possible time, so that
+    /// nothing expires.
     var expiryTime: Timestamp { rules.ignoresDeleteHorizons ? Timestamp(.min) : now }
 }

@@ -110,12 +110,12 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // Record in the log's manifest file that the old segments are about to be replaced. Otherwise
-                    // recovery after a crash would mistake the replacement for data loss.
+                    // Record in the log's manifest file that the old segments are about to be replaced. The manifest
+                    // lists the batches that the log must contain. Without this update, recovery after a crash would
+                    // mistake the replacement for data loss.
                     //
-                    // Skip this step if the new segment only restores lost records (`group.producers` is non-nil). Such
-                    // a repair changes no synced bytes. If a crash interrupts it, the records are still lost, so
-                    // recovery is right to report a loss.
+                    // If `group.producers` is set, the new segment only restores records that the log had lost. No
+                    // synced data changes in that case, so the update is unnecessary.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

@@ -14,10 +14,11 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        // This topic may have been deleted before, and a crash may have interrupted its undeletion. The broker then
-        // opened the log without its checkpoints, so offsets such as the high watermark may now be too low. The
-        // manifest file still has the values that the first deletion saved. For each offset, use the higher of the
-        // saved value and the current value.
+        // Handle a topic that was deleted, was undeleted, and is now being deleted again. If a crash interrupted the
+        // undeletion, the broker has opened the log without its checkpointed offsets. The offsets in `state`, such as
+        // the high watermark, may then be too low.
+        //
+        // The first deletion saved these offsets in the log's manifest file, so use each saved offset if it is higher.
         if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
             state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
@@ -31,9 +32,10 @@ extension PartitionLog {
         return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }
     }
 
-    /// Completes the undeletion of this log. When the topic was deleted, `renameForRetention` saved the log's
-    /// checkpointed offsets, such as the recovery point, in the manifest file. This method removes the saved offsets.
-    /// Call it once the checkpoint files list the log again.
+    /// Completes the restore of a deleted topic's log. Call this method once the checkpoint files list the log again.
+    ///
+    /// While a topic is deleted, the log's manifest file holds a copy of the checkpointed offsets, such as the recovery
+    /// point (see `renameForRetention`). This method removes that copy.
     public func endRetention() throws(LogError) {
         guard isOnDisk else { return }
         local.manifest.edit { $0.retained = nil }
@@ -59,9 +61,11 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // When a topic is deleted, the broker saves the log's offsets (`DeletedLogState`) in the log's manifest file.
-        // This log has no saved offsets, for example because the power failed. The topic can be restored without them.
-        // So keep the log, provided that `partition.metadata` and the directory's name contain the same topic ID.
+        // When a topic is deleted, the broker saves each log's offsets in the log's manifest file. This log has no
+        // saved offsets, for example because of a power loss.
+        //
+        // The topic can still be undeleted without these offsets. So keep the log, provided that `partition.metadata`
+        // and the directory's name contain the same topic ID.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil

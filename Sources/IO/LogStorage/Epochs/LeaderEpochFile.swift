@@ -20,7 +20,8 @@ struct LeaderEpochFile {
         return try Self.parse(bytes, path: file.path)
     }
 
-    /// Returns true if the file has entries but no checksum, as Apache Kafka writes the file.
+    /// Returns true if the file has entries but no checksum. Apache Kafka writes the file without a checksum, whereas
+    /// Martlet adds a checksum.
     func lacksChecksum() throws(LogError) -> Bool {
         try file.read().map(CheckpointFileFormat.isWrittenByKafka) ?? false
     }

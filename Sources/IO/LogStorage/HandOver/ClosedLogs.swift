@@ -36,17 +36,17 @@ struct ClosedLogs {
         guard log.topicID != nil else {
             log.closeWithoutSync()
             unusableLogs.append((name, path))
-            // A log's first sync makes its topic ID durable, so a log that was never synced can lack the ID after a
-            // crash. In any other log, a missing topic ID is a problem that blocks the hand-over of the directory to
-            // Apache Kafka.
+            // If the log was never synced, a missing topic ID is normal after a crash, because the ID becomes durable
+            // only with the first sync. Otherwise, report the missing ID as a reason why Apache Kafka must not start on
+            // this directory.
             if !contents.wasNeverSynced(name) { obstacles.append(.missingTopicID(name)) }
             return
         }
         if let obstacle = HandOverObstacle(log) { obstacles.append(obstacle) }
         if handOver.acceptsLoss, !log.health.damagedRanges.isEmpty {
-            // The operator accepts the loss of the corrupt record batches, so reopen the log and discard these batches.
-            // The log is being handed over to Apache Kafka, which would otherwise truncate it at the first corrupt
-            // batch.
+            // Apache Kafka will use this log next, and would truncate it at the first corrupt record batch. To prevent
+            // that truncation, reopen the log and discard the corrupt batches. The operator has agreed to lose these
+            // batches.
             try log.close()
             try directory.forgetRegistration()
             history.wasCleanShutdown = false
@@ -98,8 +98,9 @@ struct ClosedLogs {
         }
     }
 
-    /// Returns the metadata log's offset from the high watermark checkpoint, or nil if the entry is missing or the file
-    /// is corrupt. A controller uses this offset to detect an outdated metadata log (docs/design/quorum.md).
+    /// Reads the metadata log's entry in the high watermark checkpoint file, and returns the entry's offset. Returns
+    /// nil if the entry is missing or the file is corrupt. A controller uses this offset to detect that its metadata
+    /// log is outdated (docs/design/quorum.md).
     private func checkpointedMetadataEnd() throws(LogError) -> Offset? {
         do throws(LogError) {
             return try OffsetCheckpoint(

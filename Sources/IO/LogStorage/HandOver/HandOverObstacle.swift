@@ -1,7 +1,7 @@
 public import Model
 
-/// A reason why a log directory is not ready for Apache Kafka, and therefore keeps the `KafkaGuard` that prevents Kafka
-/// from starting (decision 0508).
+/// A reason why a log directory is not ready for use by Apache Kafka (decision 0508). As long as such a reason exists,
+/// the directory keeps its `KafkaGuard`, which prevents Kafka from starting.
 public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     /// The log may lack acknowledged records at its end. Kafka would not detect that loss.
     case incompleteLog(TopicPartition)
@@ -25,8 +25,8 @@ public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     /// The maximum number of obstacles that `summary` names.
     private static let namedMax = 10
 
-    /// Creates the obstacle for a log that may lack acknowledged records or has corrupt records. Returns nil for a
-    /// healthy log.
+    /// Determines why Apache Kafka cannot safely use `log`: either the log may lack acknowledged records, or the log is
+    /// damaged. Returns nil for a healthy log.
     public init?(_ log: PartitionLog) {
         let health = log.health
         guard health.isIncomplete || !health.damagedRanges.isEmpty else { return nil }

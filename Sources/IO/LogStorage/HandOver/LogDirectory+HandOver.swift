@@ -22,9 +22,8 @@ extension LogDirectory {
         var obstacles = known
         for (name, logPath) in try Self.logs(in: path, on: fileSystem) {
             if logPath == path(of: name) {
-                // A log that the caller has not closed is not ready for Apache Kafka, so report that log as an
-                // obstacle. The exception is a log in an old, unsupported message format. Martlet never changes such a
-                // log, so it is always ready.
+                // A log is ready for Apache Kafka if the caller has closed it. A log in a legacy message format is also
+                // ready, because Martlet never changes such a log. Report every other log as unfinished.
                 guard !closedLogs.contains(name),
                     try !ReadOnlyLog(in: logPath, on: fileSystem).usesLegacyFormat()
                 else { continue }
@@ -38,8 +37,9 @@ extension LogDirectory {
             }
         }
         guard obstacles.isEmpty else { return obstacles }
-        // Removing `kafkaGuard` allows Apache Kafka to start on this directory. Sync the directory first. Otherwise a
-        // future log that the loop above has deleted could reappear after a power loss, and Kafka could use it.
+        // Sync the directory before removing `kafkaGuard`, the subdirectory that prevents Apache Kafka from starting.
+        // The sync makes the above deletions of future logs durable. Without the sync, a deleted future log could
+        // reappear after a power loss, and Kafka could use that log.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
         try kafkaGuard.remove()
         return []

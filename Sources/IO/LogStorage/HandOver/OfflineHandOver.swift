@@ -22,20 +22,22 @@ public struct OfflineHandOver {
     /// The result of preparing one log directory for use by Apache Kafka.
     public enum Outcome: Sendable {
         case alreadyReady
-        /// Apache Kafka can now start on the directory. `accepted` lists the data losses that were found in the
-        /// directory. The operator has agreed to these losses (see `acceptsLoss`).
+        /// Apache Kafka can now use the log directory. If the directory has lost records, `accepted` lists these
+        /// losses, which the operator has accepted (see `acceptsLoss`).
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
-        /// The directory is not ready for Apache Kafka. The subdirectory that prevents Kafka from starting
-        /// (`KafkaGuard`) therefore stays in place. Normally, the journal and the checkpoint files also stay unchanged,
-        /// so that a Martlet broker can repair the logs.
+        /// The log directory is not ready for Apache Kafka, for the given reasons.
+        ///
+        /// Martlet keeps a special subdirectory (`KafkaGuard`) in the log directory to prevent Kafka from starting.
+        /// With this outcome, that subdirectory stays in place. The write-ahead journal and the checkpoint files
+        /// normally stay unchanged too, so that a Martlet broker can repair the logs.
         case guarded([HandOverObstacle])
         case failed(LogError)
     }
 
     /// True if the operator allows Apache Kafka to start even though a log directory has lost records.
     public var acceptsLoss = false
-    /// True if the node uses tiered storage. A log may then have remote segments that the log's local manifest file
-    /// does not list.
+    /// True if the node uses tiered storage. Log recovery needs this value if a log's manifest file is missing. If the
+    /// value is true, recovery assumes that the records before the first local segment may be in tiered storage.
     public var adoptsRemoteSegments = false
     /// A function that is called with each decision of the `RemovalPolicy`. The policy decides whether log recovery may
     /// remove records from a log, and whether a copy of the removed records must be kept.
@@ -46,7 +48,8 @@ public struct OfflineHandOver {
     let now: Timestamp
     let random: () -> UInt64
     private var outcomes: [String: Outcome] = [:]
-    /// The contents of each directory that has not failed, by path.
+    /// The contents of each log directory, keyed by the directory's path. A directory is omitted if its preparation for
+    /// Apache Kafka has failed.
     private(set) var contents: [String: LogDirectory.Contents] = [:]
     private(set) var journals: [String: JournalRecovery] = [:]
     /// The log directories whose write-ahead journal was replayed completely, without any lost entry.
@@ -74,10 +77,11 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // Finish the interrupted replica moves and log rebuilds in all log directories before removing any old log. A
-        // move or a rebuild writes a future log. When the future log is complete, the broker renames the old log's
-        // directory. That renamed directory is the only proof that the future log is complete, so it must still exist
-        // in this step.
+        // A crash may have interrupted the replacement of a partition's old log with a future log. Finish these
+        // replacements in all log directories before the later steps remove any old log.
+        //
+        // The broker renames the old log's directory once the future log is complete. After a crash, that renamed
+        // directory is the proof that the future log is complete, so the directory must still exist in this step.
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             try run.completeSwaps(in: directory)
         }
@@ -143,11 +147,11 @@ public struct OfflineHandOver {
         if journal.isReplayed { replayedJournals.insert(id) }
     }
 
-    /// Finishes each interrupted swap, in which a future log was replacing a partition's current log. The future log
-    /// becomes the current log if it is complete and the partition has no current log.
+    /// Promotes future logs to current logs, in cases where the broker stopped in the middle of such a promotion.
     ///
-    /// A future log is known to be complete if the swap has already renamed the old log to a `-delete` name that
-    /// contains the future log's unique ID.
+    /// A promotion first renames the partition's old log to a `-delete` name that contains the future log's unique ID.
+    /// That name proves that the future log is complete. This method promotes a future log only if it is complete and
+    /// the partition has no current log.
     private mutating func completeSwaps(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let complete = (contents[directory.path]?.futures ?? []).filter {
@@ -163,11 +167,11 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Moves the old logs that interrupted rebuilds have left behind into the set-aside store, which keeps removed
-    /// records for an operator.
+    /// Preserves a follower's old log after an interrupted log replacement.
     ///
-    /// A rebuild replaces a follower's log with a new copy from the leader. If the process stops during the
-    /// replacement, the old log remains in a directory with the `-delete` suffix.
+    /// A follower sometimes replaces its log with a new copy from the leader. If the process stops during the
+    /// replacement, the old log remains in a directory with the `-delete` suffix. This method moves each such log to
+    /// the `SetAsideStore`, where the broker keeps removed records for an operator.
     private func setAsideRebuiltLogs(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
@@ -220,8 +224,11 @@ public struct OfflineHandOver {
         hasAllDirectories && contents.count == directories.count
     }
 
-    /// Promotes each future log whose partition has no current log, and returns the new paths. Such a future log may be
-    /// incomplete, but it has more records than the empty log that Kafka would otherwise create.
+    /// Makes each future log the current log of its partition, unless the partition already has a current log. Returns
+    /// the new paths of the promoted logs.
+    ///
+    /// A promoted log may be incomplete. But without the promotion, Apache Kafka would create an empty log for the
+    /// partition.
     private func promote(
         _ futures: [(partition: TopicPartition, path: String)], in directory: LogDirectory
     ) throws(LogError) -> [(partition: TopicPartition, path: String)] {
@@ -262,8 +269,9 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Removes the log directories with the suffix `-delete`, so that Apache Kafka does not open them at its startup.
-    /// Like a broker's startup, this method keeps the logs that are retained so that their topic can be undeleted.
+    /// Removes the partition directories whose names end in `-delete`, so that Apache Kafka does not open them at
+    /// startup. Some of these directories are retained so that a deleted topic can be undeleted. This method keeps the
+    /// retained directories, as a Martlet broker does at startup.
     private func removeDeletedLogs(_ paths: [String], on fileSystem: any FileSystem)
         throws(LogError)
     {

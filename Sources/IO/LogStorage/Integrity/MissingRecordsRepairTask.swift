@@ -4,11 +4,11 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// The state machine that restores a log's missing records by writing another replica's batches to a new segment
-/// (docs/design/storage.md). The task accepts these batches only if they have a record for every offset.
+/// The state machine that restores a log's missing records (docs/design/storage.md). The task writes another replica's
+/// batches to a new segment. It accepts these batches only if they have a record for every offset.
 ///
-/// The new segment's batches and its transaction index must become durable together. To ensure this, the task swaps the
-/// segment into the log with the procedure that compaction uses.
+/// The task adds the new segment to the log with the same atomic file swap that compaction uses. The segment's batches
+/// and its transaction index therefore become durable together.
 ///
 /// One task writes at most `segment.bytes`. If records are still missing after that, the log keeps an empty placeholder
 /// segment for their offsets.
@@ -38,9 +38,9 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     /// Creates a task that restores a range of missing records from another replica.
     ///
     /// - Parameter placeholder: The segment that stands in for the missing records in the log.
-    /// - Parameter isCompacted: True if this log's compaction may already have processed the missing range. In that
-    ///   case, another replica's batches could bring back deleted keys, so the task does not copy these batches
-    ///   (docs/design/storage.md).
+    /// - Parameter isCompacted: True if this replica may already have compacted the missing range. The other replica
+    ///   may then still have records for keys that this replica has deleted. To avoid bringing these keys back, the
+    ///   task does not copy the other replica's batches in this case (docs/design/storage.md).
     init(
         _ placeholder: Segment, logStart: Offset, isCompacted: Bool, epochs: LeaderEpochCache,
         configuration: LogConfiguration

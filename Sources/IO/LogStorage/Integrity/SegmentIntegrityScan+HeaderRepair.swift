@@ -4,11 +4,12 @@ internal import Records
 
 extension SegmentIntegrityScan {
     private typealias Patch = BatchHeaderRepair.Patch
-    /// Repairs a corrupt header field of the segment's first corrupt batch in place. Returns true after a repair.
+    /// Tries to repair the header of the segment's first corrupt batch, directly in the segment file. Returns true
+    /// after a repair. Blocks on disk I/O.
     ///
-    /// The CRC does not cover all header fields. A repair is possible only if the batch passes its CRC check, and the
-    /// correct value of the field is known. This repair is the last resort if no other replica has the batch. Blocks on
-    /// disk I/O.
+    /// This method can repair only the header fields that the batch's CRC does not cover, such as the base offset. The
+    /// rest of the batch must pass the CRC check, and the field's correct value must be known. Use this repair as a
+    /// last resort, when no other replica has the batch.
     public func repairHeader() throws(LogError) -> Bool {
         let (path, fileSystem) = (path, fileSystem)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
@@ -30,9 +31,11 @@ extension SegmentIntegrityScan {
             let bytes = scanner.position..<scanner.position + header.sizeInBytes
             let spanEpoch = spans.span(at: bytes.lowerBound)?.epoch
             if header.baseOffset != expected {
-                // The base offset differs from the expected offset, because of either corruption or a valid offset gap.
-                // Correct the base offset only if a gap is impossible: the manifest lists these batches as consecutive,
-                // or the base offset of the following batch leaves no space for a gap.
+                // An unexpected base offset is either corrupt or follows a valid offset gap. Correct the base offset
+                // only if one of these facts rules out a gap:
+                //
+                // - The log's manifest file lists these batches as having consecutive offsets.
+                // - This batch fits exactly between the offsets of the previous batch and the following batch.
                 let following = try search.header(at: bytes.upperBound)?.baseOffset ?? nextOffset
                 if spanEpoch != nil || following - expected == Int64(header.lastOffsetDelta) + 1 {
                     return Patch(

@@ -52,10 +52,11 @@ public struct SegmentIntegrityScan: Sendable {
     private var transactions: TransactionIndexVerifier
     private var maxTimestamp = Timestamp.none
     let epochs: LeaderEpochCache
-    /// The runs of batches (`LogSpan`) that the segment must contain, according to the log's manifest file. The scan
-    /// checks the segment's batches against this list.
+    /// The expected contents of the segment, according to the log's manifest file. Each entry (`LogSpan`) describes a
+    /// sequence of adjacent batches. The scan compares the segment's actual batches with these entries.
     let spans: SegmentSpans
-    /// The manifest entries (`LogSpan`) that the scan has computed for the batches that it has verified so far.
+    /// A summary of the batches that the scan has verified so far, in the format of the log's manifest file. Each
+    /// `LogSpan` describes a run of consecutive batches.
     private(set) var computedSpans: SegmentSpans
     /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
     /// is found not to overlap them.

@@ -70,10 +70,11 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
-    /// A checksum of the base offsets and leader epochs of the batches that the repair has written so far. The checksum
-    /// is the sum of one hash per batch. It covers only the parts of the segment that have offset gaps.
+    /// A running checksum that detects wrong base offsets and leader epochs in the repaired segment.
     ///
-    /// `finish` computes the expected checksum from the log's manifest file, and fails if the two checksums differ.
+    /// For the parts of a segment that have offset gaps, the log's manifest file stores checksums of these two fields.
+    /// Whenever the repair writes a batch in such a part, it adds a hash of the two fields to this value. `finish`
+    /// fails if the total does not match the manifest.
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:
@@ -151,9 +152,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
         return .inProgress(bytes: scanner.position - begin)
     }
 
-    /// Returns the corrupt range for the case that the bytes from `position` on cannot be parsed as batches. If log
-    /// recovery has found a valid batch after these bytes, the range ends at that batch. Otherwise, the range ends at
-    /// the end of the segment.
+    /// Determines how far the corruption extends when the bytes at `position` cannot be parsed as a batch. If log
+    /// recovery has found a valid batch after these bytes, the returned range ends at that batch. Otherwise, the range
+    /// ends at the end of the segment.
     private func unreadableRange(at position: Int) -> CorruptRange {
         let known = source.damage.first {
             $0.bytes.contains(position) && $0.end.position < source.size
@@ -228,8 +229,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
             self.held = nil
             return nil
         }
-        // Check whether corruption has increased the batch's base offset. If the log's manifest file records that this
-        // part of the segment has no offset gaps, the batch must start exactly where the previous batch ends.
+        // Check whether the batch's base offset is too high, which indicates corruption. The check applies only where
+        // the segment has no offset gaps, according to the log's manifest file. There, each batch must start exactly
+        // where the previous batch ends.
         let isRaised =
             source.spans.span(at: scanner.position)?.epoch != nil
             && header.baseOffset > held?.nextOffset ?? expected

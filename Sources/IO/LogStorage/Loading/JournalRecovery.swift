@@ -11,21 +11,22 @@ public import Ports
 public struct JournalRecovery: Sendable {
     private let replay: JournalReplay
     private let fileSystem: any FileSystem
-    /// The logs that have *stranded* journal entries. The replay could not write these entries to their log, and the
-    /// entries may be the only copy of acknowledged records.
+    /// The logs for which some journal entries could not be replayed. Such *stranded* entries may be the only copy of
+    /// acknowledged records.
     private var strandedLogs: [JournalReplay.UnmatchedLog] = []
     /// The logs to which the journal replay could not write all batches. The key is the path of the log, and the value
     /// is the end offset of the unwritten batches.
     private var strandedEnds: [String: Offset] = [:]
-    /// The logs that have no manifest file, but to which the journal replay has still written batches.
+    /// The logs whose manifest file is missing, but into which recovery could still copy batches from the write-ahead
+    /// journal.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
-    /// Replays the journal of the log directory `directory`.
+    /// Replays the write-ahead journal of the log directory `directory`.
     ///
     /// - Parameters:
     ///   - directories: All usable log directories of the node.
-    ///   - hadGuard: True if, before this process started, the directory had a `KafkaGuard`, which prevents Apache
-    ///     Kafka from starting on that directory.
+    ///   - hadGuard: True if the directory already had a `KafkaGuard` when this process started. A `KafkaGuard` is a
+    ///     subdirectory that prevents Apache Kafka from starting.
     ///   - isDryRun: If true, no file is changed.
     ///   - windowBytes: The total size in bytes of the journal entries that the replay may hold in memory.
     public init(
@@ -52,8 +53,9 @@ public struct JournalRecovery: Sendable {
         for log in replay.unmatchedLogs {
             let (name, end) = (log.source.partition, log.offsets.upperBound)
             let paths = ([directory] + directories).map { PathName.join($0, name.description) }
-            // The broker removes a deleted log from the checkpoint files before it removes the log's files. A log that
-            // the checkpoint files still list was therefore not removed on purpose.
+            // Use the checkpoint files to distinguish a lost log from a deleted log. When the broker deletes a log, it
+            // first removes the log from the checkpoint files. So if a log is missing but is still listed there, the
+            // log was lost.
             let isCheckpointed =
                 max(recoveryPoints[name] ?? .zero, highWatermarks[name] ?? .zero) > .zero
             guard let path = paths.first(where: fileSystem.exists) else {
@@ -61,12 +63,13 @@ public struct JournalRecovery: Sendable {
                 continue
             }
             if log.cause == .noManifest {
-                // Ignore the journal entries if the log already has their records. Also ignore them if their topic ID
-                // differs from the log's topic ID, because they then belong to an earlier topic with the same name.
-                //
-                // If the log's directory has no topic ID, assume an earlier topic too, because a log syncs its topic ID
-                // before its first journal entry. But if the checkpoint files show that the partition had records,
-                // assume that the journal entries belong to this log.
+                // Ignore the journal entries in these cases:
+                // - The log already has the entries' records.
+                // - The log and the entries have different topic IDs. The entries then belong to an earlier topic with
+                //   the same name.
+                // - The log has no topic ID on disk, and the checkpoint files show no records for the partition. A log
+                //   syncs its topic ID before its first journal write, so this log has never written to the journal.
+                //   These entries also belong to an earlier topic.
                 guard recoveryPoints[name] ?? .zero < end,
                     try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
@@ -77,11 +80,11 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Replays journal entries into the logs that have lost their manifest file. A log receives only the entries that
-    /// have its topic ID and that were written after its last truncation.
+    /// Replays journal entries into the logs that have lost their manifest file. An entry is replayed only if it has
+    /// the log's topic ID and was written after the log's last truncation.
     ///
-    /// The replay is safe only if Apache Kafka has not changed the logs since the entries were written. The
-    /// `KafkaGuard` subdirectory guarantees this, because Kafka cannot start on a log directory that contains it.
+    /// The replay would be unsafe if Apache Kafka had changed the logs in the meantime. So call this method only if the
+    /// log directory had the `KafkaGuard` subdirectory, which prevents Kafka from starting.
     private mutating func continueLogsWithoutManifest() throws(LogError) {
         var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
         for log in replay.unmatchedLogs where log.cause == .noManifest {
@@ -100,7 +103,8 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Returns the entries of a checkpoint file. The result is empty for a corrupt file, which the log loader reports.
+    /// Returns the entries of a checkpoint file, or no entries if the file is corrupt. The corruption is reported
+    /// later, when the logs are loaded.
     private func checkpoint(_ kind: OffsetCheckpoint.Kind) throws(LogError) -> [TopicPartition:
         Offset]
     {
@@ -128,7 +132,7 @@ public struct JournalRecovery: Sendable {
     /// case, the logs that wrote to this journal might have lost acknowledged records.
     public var isReplayed: Bool { !replay.isMissing && !replay.isDamaged }
 
-    /// The partitions whose segment files lacked batches that the replay has restored from the journal.
+    /// The partitions for which the journal replay has restored missing batches to the segment files.
     public var restoredLogs: [TopicPartition] {
         replay.restoredLogs + continuedLogs.filter { $0.log.end != nil }.map(\.partition)
     }
@@ -150,8 +154,9 @@ public struct JournalRecovery: Sendable {
             + "that their logs lack and that do not fit those logs"
     }
 
-    /// Adds to `state` what the journal knows about the log at `path`: the offset up to which the log was durable, and
-    /// whether the log may have lost acknowledged records. The caller then uses `state` to open the log.
+    /// Adds the journal replay's findings about the log at `path` to `state`, which the caller then uses to open the
+    /// log. The findings are the offset up to which the log was durable, and whether the log may have lost acknowledged
+    /// records.
     public func addEvidence(aboutLogAt path: String, to state: inout LogCheckpointState) {
         state.durableEnd = max(state.durableEnd, replay.durableEnds[path] ?? .zero)
         if let end = strandedEnds[path] { state.lostEnd = max(state.lostEnd ?? .zero, end) }
@@ -167,8 +172,10 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Copies the journal entries that replay could not write to a log into the set-aside store, where an operator can
-    /// recover their records. Returns the store's new entries.
+    /// Saves the journal entries that could not be replayed into a partition log. This method copies them to the
+    /// set-aside store, which is an area on disk from which an operator can recover records.
+    ///
+    /// - Returns: The items that were added to the set-aside store.
     public func setAsideStrandedEntries(now: Timestamp, random: () -> UInt64) throws(LogError)
         -> [SetAsideEntry]
     {

@@ -6,11 +6,12 @@ internal import Ports
 /// Restores a log's newest records from the journal if the log has lost its manifest file (decision 0509). The journal
 /// is the log directory's write-ahead file. After `kill -9`, it may have the only copy of these records.
 ///
-/// Without the manifest, nothing proves that the entries belong to this log. The replay therefore changes no existing
-/// byte, and appends an entry only if that entry continues the log's last segment exactly.
+/// Without the manifest, nothing proves that a journal entry belongs to this log. The replay therefore writes an entry
+/// in only two cases:
 ///
-/// If any segment already has the batches of an entry, the replay writes the same bytes again. These bytes may exist
-/// only in the page cache, and after a failed sync, another sync alone would not write them to disk.
+/// - The entry directly continues the log's last segment. The replay appends the entry's batches.
+/// - A segment already has identical bytes. The replay writes these bytes again, so that the next sync makes them
+///   durable. (After a failed sync, the kernel may treat cached pages as clean although they are not on disk.)
 struct LastSegmentReplay {
     let directory: String
     /// The paths of the segments that the replay has written. They must be synced before the journal is emptied.
@@ -34,8 +35,12 @@ struct LastSegmentReplay {
         segment = last.offset
     }
 
-    /// Compares the batches of the next journal entry with the segment file, and writes the batches if they match or
-    /// continue that file. Blocks on disk I/O.
+    /// Replays the next journal entry by writing its batches to their segment file. Blocks on disk I/O.
+    ///
+    /// The method writes the batches only in two cases:
+    ///
+    /// - The batches directly continue the log's last segment.
+    /// - The file already has identical bytes at the batches' position, so the write cannot destroy other data.
     mutating func add(_ entry: JournalEntry) throws(LogError) {
         let path = PathName.join(directory, SegmentFileName(entry.segment, .log).description)
         guard !hasStopped, fileSystem.exists(path) else { return }

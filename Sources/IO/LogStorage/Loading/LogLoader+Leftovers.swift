@@ -40,7 +40,8 @@ extension LogLoader {
         return files
     }
 
-    /// Removes the `files` below `end`, which belong to segments that the log had deleted before the crash.
+    /// Finishes a deletion of segments that a crash has interrupted. Removes each file in `files` whose base offset is
+    /// below `end`.
     func completeDeletion(below end: Offset, _ files: Set<SegmentFileName>) throws(LogError) {
         let start = files.filter { $0.kind == .log }.map(\.offset).reduce(end, min)
         decideRemoval(of: start..<end, .interruptedDeletion(below: end))

@@ -29,8 +29,8 @@ struct BatchRewriter {
         self.provenEnd = provenEnd
     }
 
-    /// Queues the batch at `position` to be rewritten. If other batches are already queued, this batch must directly
-    /// follow them in the file.
+    /// Queues `batch` to be written again, unchanged, at its `position` in the segment file. Skips the batch if it is
+    /// known to be synced to disk. If other batches are already queued, `batch` must directly follow them in the file.
     mutating func add(_ batch: RecordBatchView, at position: Int) throws(LogError) {
         guard batch.nextOffset > provenEnd else { return }
         range = (batches.isEmpty ? position : range.lowerBound)..<position + batch.sizeInBytes
@@ -100,8 +100,9 @@ extension LogLoader {
         }
     }
 
-    /// Registers `file` so that the log's first flush after loading will sync the file. The file stays open until that
-    /// flush. If file descriptors are scarce, this method therefore syncs the file immediately instead.
+    /// Ensures that `file` gets synced. Normally, the log keeps the file open and syncs it in the first flush after
+    /// loading. If file descriptors are scarce, this method syncs the file immediately, so that the file need not stay
+    /// open.
     private func addToFirstFlush(_ file: (any File)?) throws(LogError) {
         guard let file else { return }
         guard fileSystem.descriptorPressure > .ample else {

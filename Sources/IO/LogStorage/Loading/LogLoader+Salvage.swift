@@ -5,8 +5,8 @@ internal import ProducerState
 internal import Records
 internal import Replication
 
-/// The steps of recovery that change or remove batches. Each step first copies the old bytes to the set-aside store,
-/// which keeps removed data for an operator.
+/// The steps of log recovery that change or remove batches. Each step first saves a copy of the original bytes, so that
+/// an operator can export the data later.
 extension LogLoader {
     /// Applies the `RemovalPolicy` to records that log recovery is about to remove. Returns true if the caller must
     /// save a copy of the records, so that an operator can export them later. Call this method before changing the log.
@@ -45,21 +45,20 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // Keep the removed data in a separate directory, where an operator can examine it. The bytes that are
-            // truncated from this segment go into a new file in that directory. The later segments are moved there
-            // whole.
+            // Save the removed data in a separate directory, where an operator can examine it. The truncated bytes of
+            // this segment are copied to a new file there, and the later segment files are moved there.
             //
-            // Each file is named after an offset. The new file is normally named after `point.offset`. In a corrupt
-            // log, a moved segment can start at or below that offset. To keep the names distinct, the new file is then
-            // named after an offset below the first moved segment's base offset.
+            // `first` is the offset in the new file's name, and is normally the truncation offset. The name must not
+            // collide with the name of a moved segment. In a corrupt log, segments can overlap, so keep `first` below
+            // the base offset of the first moved segment.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
-            // Decide whether to report the truncated records as a loss of committed data. With the policy `.keep`, do
-            // not report a loss now, because this replica can fetch the records again from the leader. If this replica
-            // becomes the leader before it has fetched the records, it reports the loss at that time.
+            // Decide whether to report the truncated records as a loss of committed data. If `policy` is `.keep`, this
+            // replica can fetch the records again from the leader, so they are not lost yet. The replica then reports a
+            // loss only if it becomes the leader before it has fetched the records.
             let wasCommitted = policy != .keep && (isLoss || point.offset < committedEnd)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
@@ -150,8 +149,9 @@ extension LogLoader {
         let search = try Self.search(in: segment)
         let producers = try log.producerState(before: damage, now: now)
         let header = try search.header(at: damage.start.position)
-        // Unless the corrupt bytes are a single data batch, they may contain the abort marker of any open transaction.
-        // If that marker were lost, consumers could read aborted records as committed.
+        // Find the transactions whose outcome is unknown. The corrupt bytes may have contained the abort marker of any
+        // open transaction. Without that marker, consumers could read aborted records as committed. If the corrupt
+        // bytes are exactly one data batch, they contain no marker, so no transaction is affected.
         let isDataBatch = header?.sizeInBytes == damage.bytes.count && header?.isControl == false
         let undecided = isDataBatch ? [] : Array(producers.open)
         if salvage?.acceptsLoss != true {
@@ -217,14 +217,14 @@ extension LogLoader {
         }
     }
 
-    /// Saves the records in `tail`, which recovery is about to remove from the log, so that an operator can still
-    /// export them. The records are saved durably as a new entry in the `SetAsideStore`. Returns the directory for that
-    /// entry's segment files.
+    /// Durably saves a copy of the records that log recovery is about to remove (`tail`). The copy goes to the
+    /// `SetAsideStore`, from which an operator can export removed records. Returns the directory for the copy's segment
+    /// files.
     @discardableResult
     private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
         guard let tail, let salvage else { return nil }
-        // Each entry in the set-aside store needs a unique ID. Several logs are recovered in parallel with the same
-        // timestamp, so the ID also includes a hash of the partition's name.
+        // The saved copy of the removed records needs a unique ID. A timestamp is not enough, because several logs are
+        // recovered in parallel with the same timestamp. The ID therefore includes a hash of the partition's name.
         let name = SharedBytes(utf8: log.partition.description)
         var entry = SetAsideEntry(
             .corruption, of: log.partition, topicID: log.topicID, offsets: tail.offsets, at: now,

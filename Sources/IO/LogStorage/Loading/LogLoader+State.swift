@@ -10,7 +10,8 @@ extension LogLoader {
     func restoreState(
         _ examined: [Examined], _ evidence: RecoveryEvidence, recoveryPoint: Offset
     ) throws(LogError) {
-        // `tail` has the consecutive segments at the end of the log whose batches the loader has scanned.
+        // Collect the scanned segments at the end of the log. Go backward from the last segment, and stop at the first
+        // segment that the loader has opened without a scan.
         let tail = examined.reversed().prefix { $0.scannedFrom != nil }
         let tailStart = min(tail.last?.scannedFrom ?? log.logEndOffset, log.logEndOffset)
         let checkpointed = try restoreEpochs(
@@ -32,17 +33,20 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        // Decide whether to verify the transaction indexes that have no checksum in the log's manifest file:
-        // - If the manifest exists, or is known to be lost or damaged, verify these indexes by reading the log.
-        // - If the log has never had a manifest, Apache Kafka wrote the log. Trust the indexes, so that startup does
-        //   not have to read the whole log.
+        // The log's manifest file normally stores checksums of the transaction indexes. An index without a checksum can
+        // be verified only by reading the log.
+        //
+        // Skip that verification if the log has never had a manifest, which means that Apache Kafka wrote the log. No
+        // index of such a log has a checksum, so startup would have to read the whole log.
         let verifiesUnclaimedIndexes =
             evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
         try restoreProducers(
             examined, from: tailStart, verifiesUnclaimedIndexes: verifiesUnclaimedIndexes)
         let isLowered = lowerRecoveryPointToCorruption()
         try storeManifest(replacing: evidence.manifest)
-        // The checkpoint file is written only after the broker has registered, and the broker can crash before that.
+        // If the recovery point was lowered, the checkpoint file still has the old value. The broker rewrites that file
+        // only after it has registered with the controller, and it could crash before then. So record in the log's
+        // manifest file now that the checkpointed recovery point is outdated.
         if isLowered {
             local.manifest.edit { $0.isRecoveryPointStale = true }
             try local.storeManifestIfPossible(by: .now)
@@ -141,7 +145,8 @@ extension LogLoader {
         return false
     }
 
-    /// Returns true if the manifest's leader epochs for `segment` differ from `epochs` at an offset below `limit`.
+    /// Returns true if the leader epoch cache `epochs` and the log's manifest file have different leader epochs for the
+    /// same offset. Only the offsets of `segment` below `limit` are compared.
     private func contradicts(_ epochs: LeaderEpochCache, _ segment: Segment, below limit: Offset)
         -> Bool
     {
@@ -159,7 +164,7 @@ extension LogLoader {
         return false
     }
 
-    /// Returns true if the manifest lacks the leader epoch of any batch of `segment`.
+    /// Returns true if `segment` has at least one batch whose leader epoch is not recorded in the log's manifest file.
     private func hasUnknownEpochs(_ segment: Segment) -> Bool {
         var position = 0
         while let span = segment.spans.span(at: position), span.epoch != nil {
@@ -197,8 +202,8 @@ extension LogLoader {
         log.cleanedUpTo = min(log.cleanedUpTo, end)
         (log.durableOffset, log.recoveryPoint) = (end, end)
         guard log.recoveryReport.wasRecovered else { return log.limitGapsToLogEnd() }
-        // If the previous process was killed, its changes since the last checkpoint may be only in the page cache.
-        // These changes therefore do not count as durable.
+        // Count the log as durable only up to the stored recovery point. If the broker was killed, the data after that
+        // point may be only in the page cache.
         log.durableOffset = min(max(recoveryPoint, log.size == 0 ? .zero : log.logStartOffset), end)
         log.recoveryPoint = log.durableOffset
         log.flushState.isTruncationUnsynced = true
@@ -217,10 +222,10 @@ extension LogLoader {
 
     /// Lowers the recovery point to the first corrupt batch, so that the next startup finds the corruption again. The
     /// broker does not store which batches are corrupt. Without this step, a broker that restarts before the repair
-    /// would consider the log intact and join the ISR.
+    /// would treat the log as intact and join the ISR.
     ///
-    /// This method ignores a segment if the segment's `nextOffset` is below the current recovery point. Such a segment
-    /// may have been compacted, and the recovery point must not move back into compacted segments. Apache Kafka does
+    /// This method ignores corruption in segments whose end offset is below the current recovery point. These segments
+    /// may have been compacted, and the recovery point must never move back into a compacted segment. Apache Kafka does
     /// not verify these segments at startup either.
     ///
     /// - Returns: True if this method has lowered the recovery point.
@@ -243,12 +248,12 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // The producer state is restored by replaying the batches from `replayStart` on. `replayStart` lies after every
-        // missing segment, and after every offset gap that might be a lost segment.
+        // Choose `replayStart`, the offset from which batches are replayed to restore the producer state. The replay
+        // starts after all segments that are missing or might be missing.
         //
         // Log recovery has removed the transaction index entries of the batches that it scanned. The replay restores
-        // only the entries from `replayStart` on. So if recovery scanned a segment below `replayStart`, rebuild that
-        // segment's transaction index before the replay.
+        // only the entries from `replayStart` on. So rebuild the transaction index of each segment whose scan began
+        // below `replayStart`.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -281,8 +286,9 @@ extension LogLoader {
         try log.markIfTransactionsAreUnknown(snapshotLimit: replayStart)
     }
 
-    /// Returns true if the transaction index of `segment` can be rebuilt. The rebuild needs the transactions that are
-    /// open at the start of the segment, because the new index could otherwise lack entries.
+    /// Returns true if the transaction index of `segment` can be rebuilt. This is possible only if the log can
+    /// determine which transactions were open at the start of the segment. Without that information, the new index
+    /// could miss aborted transactions.
     private func canRebuildIndex(of segment: Segment) -> Bool {
         guard !log.lacksProducerState else { return false }
         return log.snapshots.contains(segment.baseOffset)
@@ -302,9 +308,11 @@ extension LogLoader {
                 local.spansChanged()
             }
         }
-        // A journal replay skips all segments before `lastSyncedSegment`, but it must not skip the active segment.
-        // `lastSyncedSegment` can name a later segment whose file was never created. In that case, lower the value to
-        // the base offset of the active segment.
+        // Lower `lastSyncedSegment` if it is beyond the active segment. This can happen if the log rolled a new segment
+        // but never created the segment's file.
+        //
+        // After a crash, the journal replay skips all segments before `lastSyncedSegment`. Without this correction, the
+        // replay would not restore the active segment's batches.
         let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
         if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
         try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)

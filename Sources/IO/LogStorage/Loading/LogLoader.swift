@@ -92,9 +92,11 @@ struct LogLoader {
     private func hadManifest(_ names: [String]) -> Bool {
         guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
         else { return false }
-        // This log is expected to have a manifest file. If the file is missing, assume that it was synced and then
-        // lost. If the file exists but is invalid, assume that it was synced only if the log has been flushed. Before
-        // the first flush, a power failure can leave an invalid file that was never synced.
+        // This log is expected to have a manifest file. If the file is missing, assume that it was synced and later
+        // lost.
+        //
+        // If the file exists, count it as synced only if the log was ever flushed. Before the first flush, the file may
+        // be unsynced, so a power failure alone can make it invalid.
         let wasFlushed = max(history.recoveryPoint, salvage?.highWatermark ?? .zero) > .zero
         return wasFlushed || !names.contains(ManifestFile.name)
     }
@@ -114,8 +116,9 @@ struct LogLoader {
         evidence.policy = policy
         evidence.wasCleanShutdown = history.wasCleanShutdown
         evidence.recoveryPoint = history.recoveryPoint
-        // Ignore the checkpointed log start offset if the log was ever truncated, because that offset may then be too
-        // high. The manifest's `generation` is the number of truncations.
+        // Ignore the checkpointed log start offset if the log was ever truncated. A truncation can lower the log start
+        // offset, and the checkpoint file may still have the old, higher value. The manifest's `generation` is the
+        // number of truncations.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
@@ -213,7 +216,9 @@ struct LogLoader {
     private func execute(
         _ plan: RecoveryPlan, _ examined: inout [Examined], _ evidence: RecoveryEvidence
     ) throws(LogError) {
-        // After a truncation, the checkpointed high watermark may describe records that the log no longer has.
+        // The records below the checkpointed high watermark count as committed. Ignore that high watermark if the log's
+        // manifest marks the checkpoint as outdated. For example, a checkpoint from before a truncation may cover
+        // records that the log no longer has.
         let committedEnd =
             local.manifest.head.isRecoveryPointStale ? .zero : salvage?.highWatermark ?? .zero
         let empty = Segment(
@@ -266,8 +271,8 @@ struct LogLoader {
         }
     }
 
-    /// Restores the log's in-memory state about how far the log is synced and about any data loss (`log.loss`). Call
-    /// this method after recovery has decided which segments the log keeps.
+    /// Restores two parts of the log's in-memory state: the position up to which the log is synced, and whether the log
+    /// has lost records (`log.loss`). Call this method after recovery has decided which segments the log keeps.
     private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss

@@ -63,8 +63,8 @@ struct LogScanner {
             }
             break
         }
-        // The file may have fewer batches than the manifest lists. Shorten the segment's description of its batches
-        // (`spans`) to the point where the scan has ended.
+        // `segment.spans` describes the batches that the segment should contain according to the log's manifest. The
+        // segment file may have fewer batches, so truncate `spans` at the point where the scan has ended.
         segment.spans.truncate(to: point, removedDigest: nil)
         scan.end = point
         return scan
@@ -116,7 +116,8 @@ struct LogScanner {
         return !overlapped.contains(following?.baseOffset ?? header.nextOffset)
     }
 
-    /// Returns the offset at which the batch at the current position would end if no offset gap preceded the batch.
+    /// Returns the end offset that this batch would have if it directly followed the previous batch, without an offset
+    /// gap.
     private func consecutiveEnd(of header: RecordBatchHeader) -> Offset {
         point.offset + Int64(header.lastOffsetDelta) + 1
     }
@@ -184,13 +185,14 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns a `Fault` that marks a range of the segment as corrupt. The range starts where the scanner currently is.
-    /// Returns nil if the range would end outside the segment, or after the batches that `claim` describes.
+    /// Returns a `Fault` that marks a range of the segment as corrupt. The range starts at the scanner's current
+    /// position.
     ///
     /// - Parameter position: The byte position at which the corrupt range ends.
     /// - Parameter offset: The log offset at which the corrupt range ends.
-    /// - Parameter claim: The entry of the log's manifest file that covers the start of the range, or nil if there is
-    ///   no such entry. An entry describes a run of batches that were synced to disk.
+    /// - Parameter claim: The sequence of synced batches in which the range starts, as listed in the log's manifest
+    ///   file. Nil if that file lists no batches there.
+    /// - Returns: Nil if the range would extend beyond the segment or beyond `claim`.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -328,8 +330,8 @@ struct LogScanner {
 
     /// Returns true if a disk sector between the start of the current batch and the position `end` contains only zeros.
     ///
-    /// The batch usually starts in the middle of a sector. In that first sector, the method checks only the batch's own
-    /// bytes. It skips the first sector if these bytes do not include the batch's whole length field.
+    /// The batch usually starts in the middle of a sector. The method then checks only the rest of that sector. If the
+    /// rest is too short to hold the batch's base offset and length fields, the check begins with the next sector.
     private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
         var part = point.position..<Self.sectorEnd(after: point.position)
         while part.upperBound <= end {
@@ -339,14 +341,16 @@ struct LogScanner {
         return false
     }
 
-    /// Returns true if a power failure can explain why the batch is invalid. There are two signs of a power failure:
+    /// Returns true if the invalid batch looks like a write that a power failure has interrupted. The first matching
+    /// rule decides:
     ///
-    /// - The file ends within the batch.
-    /// - Between the batch's start and `end`, all or part of a disk sector reads as zeros, as if it was never written.
-    ///
-    /// The method returns false if the batch's CRC indicates a single flipped bit. However, a zeroed sector can give
-    /// the same CRC result by coincidence (about one time in 500 for a batch of one megabyte). The method therefore
-    /// looks for fully zeroed sectors before it considers a flipped bit.
+    /// - True if the batch header is incomplete, or if a disk sector between the batch's start and `end` reads as
+    ///   zeros.
+    /// - False if `patch` corrects the batch header.
+    /// - True if the header is plausible, but the file ends within the batch.
+    /// - False if flipping one bit makes the batch pass its CRC check, which indicates corruption. This test comes late
+    ///   because it has false positives (about 1 in 500 for a batch of one megabyte).
+    /// - True if part of a sector reads as zeros, as if it was never written.
     private func isTornWrite(
         _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
     ) throws(LogError) -> Bool {

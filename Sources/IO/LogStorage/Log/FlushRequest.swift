@@ -24,8 +24,8 @@ public struct FlushRequest: Sendable {
     let directoryChanges: Int
     let parentChanges: Int
     let epochsChanged: Int
-    /// The last sequence of adjacent batches (`LogSpan`) that this flush makes durable. After the flush, the log's
-    /// manifest file may record that the log is synced up to the end of these batches.
+    /// The newest range of batches that this flush syncs to disk. After the flush, the end of this range can be stored
+    /// in the log's manifest file, which records how far the log is durable.
     let lastSpan: LogSpan
     let manifest: ManifestFile.SyncRequest
     let journal: JournalProgress.Counts
@@ -37,7 +37,7 @@ public struct FlushRequest: Sendable {
     /// file.
     public var defersManifestWrite = false
 
-    /// True if `writeTail` has batches to write.
+    /// True if this request has in-memory record batches that `writeTail` must still write to the segment file.
     public var hasTail: Bool { tail?.isWritten == false }
 
     /// Writes the log's in-memory batches to the segment file. Blocks the calling thread on disk I/O.
@@ -62,17 +62,17 @@ struct JournalProgress {
         /// The number of times that the log has passed newly appended batches to the journal. Each time, the log
         /// creates one `JournalCommit`.
         var commits = 0
-        /// The number of failed appends whose bytes were truncated. Until the segment is synced, a power failure can
-        /// bring these bytes back.
+        /// The number of failed appends that the log has undone by truncating the segment file. Such a truncation is
+        /// not durable until the file is synced, so the appended bytes can reappear after a power failure.
         var undoneWrites = 0
     }
 
     var current = Counts()
-    /// The value that `current` had when the latest completed flush was requested. The journal commits and the failed
-    /// appends that this value counts have been synced to the segment files.
+    /// The value that `current` had when the latest completed flush was requested. All changes up to these counts are
+    /// synced to the segment files.
     private(set) var synced = Counts()
-    /// The position in the log up to which the journal has made the batches durable. The value is nil if the journal
-    /// has made no batch durable since the log's last truncation.
+    /// The log position after the last batch that is durable in the write-ahead journal. The value is nil until a batch
+    /// becomes durable in the journal, and a truncation of the log resets it to nil.
     var durablePoint: LogPoint?
     /// The unsynced files of a log that was closed without a sync.
     var filesAtClose: [any File]?
@@ -150,8 +150,8 @@ struct FlushState {
         waitingForCheckpoint.removeAll { file in request.files.contains { $0 === file } }
     }
 
-    /// Lowers the offsets in this flush state to at most `end`, after the log was truncated to `end`. These offsets are
-    /// the end of the last transaction marker, and the end of the data in each file that is waiting for a sync.
+    /// Lowers the stored end offsets of the last transaction marker and of the unsynced files to at most `end`. Call
+    /// this method after the log has been truncated to `end`.
     mutating func capEndOffsets(to end: Offset) {
         lastMarkerEnd = min(lastMarkerEnd, end)
         waiting = waiting.map { (min($0.end, end), $0.file) }

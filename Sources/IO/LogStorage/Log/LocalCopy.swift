@@ -30,7 +30,7 @@ public struct LocalCopy: Sendable {
     }
 
     fileprivate let offsets: Range<Offset>
-    /// The files that have not been compared completely, in ascending order of their offsets.
+    /// The local segment files that still have batches to compare with the remote segment, in ascending offset order.
     fileprivate var files: ArraySlice<SegmentFile>
 
     /// Compares the next batch of the remote segment with the local batches at the same offsets. The caller must pass

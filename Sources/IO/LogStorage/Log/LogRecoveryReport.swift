@@ -29,6 +29,6 @@ public struct LogRecoveryReport: Hashable, Sendable {
 
     public init() {}
 
-    /// The names of the recovery cases in `branches`, sorted and separated by commas.
+    /// The names of the decisions that log recovery has made (`branches`), sorted and separated by commas.
     public var branchNames: String { branches.map(\.rawValue).sorted().joined(separator: ",") }
 }

@@ -27,7 +27,7 @@ public struct LogSlice: Sendable {
 
     public var isEmpty: Bool { count == 0 }
 
-    /// True if some of the slice's batches were in the segment's in-memory tail at the time of the read.
+    /// True if some of the slice's batches were buffered in memory at the time of the read.
     public var reachesTail: Bool { file is SegmentSnapshot }
 
     /// Returns this slice of the log as chunks to send in a response. The bytes that are already in the segment file

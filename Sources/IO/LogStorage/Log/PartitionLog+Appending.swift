@@ -147,10 +147,11 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // If these batches have an offset gap, the log's manifest file must list the gap. Otherwise recovery
-                // would treat it as damage. The gap is normally listed already, but the segment roll may have flushed
-                // the log. The first flush after a truncation removes all gaps beyond the log end offset from the
-                // manifest. So record the gap again.
+                // If these batches have an offset gap, add the gap to the log's manifest file again. Log recovery
+                // treats a gap as damage unless the manifest file lists it.
+                //
+                // The gap was already added before this append. However, the segment roll can remove that manifest
+                // entry if the roll performs the log's first flush after a truncation.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

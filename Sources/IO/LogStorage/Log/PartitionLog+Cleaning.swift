@@ -21,8 +21,8 @@ extension PartitionLog {
         // Do not compact a log with corrupt or missing batches, because these batches may include an abort marker.
         // Compaction could then keep an aborted record, and remove a committed record with the same key.
         guard health.intactEnd == nil else { return nil }
-        // Check the oldest segments for damage separately. `health` omits damage below the log start offset, but
-        // compaction also reads the batches there.
+        // The check above ignores damage below the log start offset. Compaction also reads the batches below that
+        // offset, so check the segments that contain these batches too.
         let oldest = segments[...segmentIndex(for: logStartOffset)]
         guard oldest.allSatisfy({ !$0.isMissing && $0.damage.isEmpty }) else { return nil }
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)

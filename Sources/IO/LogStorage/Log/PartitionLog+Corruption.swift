@@ -40,9 +40,9 @@ extension PartitionLog {
 
     /// Records that `scan` has found no corruption in its segment.
     ///
-    /// The log's manifest file marks the batches that this broker has never checked, such as batches that Apache Kafka
-    /// wrote. If the segment has such batches, this method replaces the manifest's description of the segment with the
-    /// description that the scan has computed.
+    /// The log's manifest file may list some of the segment's batches as unverified, for example because Apache Kafka
+    /// wrote them. In that case, this method replaces the segment's entries in the manifest with the results of the
+    /// scan.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan), segment.spans.hasUnverified,
             segment.damage.isEmpty, segment.baseOffset < local.syncedSpan.end.segment
@@ -96,10 +96,10 @@ extension PartitionLog {
 
     /// Starts a repair of the log's segments. Blocks briefly on disk I/O.
     ///
-    /// Before the repair starts, the method flushes the log and writes the log's manifest file, for two reasons:
-    /// - The manifest file must list all offset ranges that the log has lost.
-    /// - The manifest file stores the position up to which the log is synced, and this position must be the log's end.
-    ///   An earlier position could lie inside a segment that the repair replaces.
+    /// The method first flushes the log and updates the log's manifest file, for two reasons:
+    /// - The manifest file must list all lost offset ranges before the repair starts.
+    /// - The manifest file stores the last synced position, which must not lie inside a segment that the repair
+    ///   replaces. The flush moves that position to the end of the log.
     func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
         try complete(prepareFlush())
         try local.storeManifest(by: .now)

@@ -88,8 +88,9 @@ extension PartitionLog {
         guard count > 0 else { return nil }
         precondition(count < segments.count, "the active segment cannot be deleted")
         let pathsToSync = try prepareRemoval(before: segments[count])
-        // Advance the log start offset in the manifest past the deleted segments. Otherwise, after a restart, a log
-        // that uses tiered storage would treat the deleted records as if they still existed in remote segments.
+        // Update the log start offset in the log's manifest file. With tiered storage, the offsets between the log
+        // start offset and the first local segment count as remote. After a restart, an outdated log start offset would
+        // therefore make deleted records appear to exist in remote segments.
         let start = min(earliestOffset, segments[count].baseOffset)
         local.manifest.edit { $0.startOffset = max($0.startOffset, start) }
         let removed = try local.removeFirstSegments(count)

@@ -2,13 +2,14 @@ public import Model
 internal import Ports
 internal import Records
 
-/// The methods that handle a suspiciously high leader epoch in the last batches of the log. An epoch is suspicious if
-/// it exceeds the partition's leader epoch in the cluster metadata (decision 0300).
+/// The methods that handle unexpectedly high leader epochs in a log's last batches (decision 0300). A batch's epoch can
+/// exceed the partition's epoch in the cluster metadata for two reasons:
 ///
-/// Such an epoch may be corrupt. Log recovery can miss this corruption after a power failure, because the log's
-/// manifest file may not list the last batches yet. The epoch may also be valid, if the cluster metadata was restored
-/// to an earlier state. An epoch always counts as valid if the manifest file or the leader epoch checkpoint listed it
-/// at startup.
+/// - The epoch in the batch header is corrupt. Log recovery can miss this corruption after a power failure, because the
+///   log's list of synced batches (the manifest file) may lack the last batches.
+/// - The epoch is valid, but the cluster metadata was restored to an earlier state.
+///
+/// These methods treat an epoch as valid if the manifest file or the leader epoch checkpoint listed it at startup.
 extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
@@ -50,11 +51,11 @@ extension PartitionLog {
         return true
     }
 
-    /// Prepares the log's manifest file for a repair that changes the leader epochs of batches. The manifest describes
-    /// the log's batches, including their leader epochs, so the repair would make that description wrong.
+    /// Durably removes the log's last batches from the manifest file, starting at the byte `position` in the segment
+    /// `first`. The batches stay in the log.
     ///
-    /// This method durably removes the description of all batches from the byte position `position` in the segment
-    /// `first` to the end of the log.
+    /// Call this method before changing the leader epochs of these batches. The manifest stores the leader epochs too,
+    /// so it would otherwise no longer match the log.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {
@@ -84,8 +85,9 @@ extension PartitionLog {
     }
 
     /// Returns the batches from `offset` to the end of the log, so that the caller can repair their leader epochs.
-    /// Returns nil if there are no such batches. Also returns nil if there are more than `repairedEpochsMax` batches,
-    /// because flipped bits cannot explain so many wrong epochs.
+    ///
+    /// Returns nil if the range is empty or has more than `repairedEpochsMax` batches. The repair is meant only for
+    /// epochs that were corrupted by bit flips, and bit flips affect only a few batches.
     private func lastBatches(
         from offset: Offset
     ) throws(LogError) -> [(segment: Segment, position: Int, header: RecordBatchHeader)]? {

@@ -37,8 +37,8 @@ extension PartitionLog {
         local.manifest.checkPresence()
         // Update the start offset in the log's manifest file, except in two cases:
         // - This is the metadata log, whose snapshots determine its start offset.
-        // - The log has offset gaps that have not been compared with another replica yet. Its first segment may be
-        //   lost, and the old start offset is the only evidence of that loss.
+        // - The log has offset gaps that still need to be checked against another replica. The log may have lost its
+        //   first segment. Overwriting the stored start offset would destroy the only evidence of that loss.
         if partition != .metadata, !needsGapConfirmation {
             local.manifest.edit { $0.startOffset = earliestOffset }
         }
@@ -105,9 +105,11 @@ extension PartitionLog {
         return true
     }
 
-    /// Calls `write`, which updates the log's manifest file (the list of the log's expected segments and batches). If
-    /// `write` fails with an error other than "file not found", this method stores the error, and `prepareCheckpoint`
-    /// throws it later. Reporting the error late is safe, because the log's records do not depend on this update.
+    /// Calls `write` to update the log's manifest file, and postpones any error until `prepareCheckpoint` throws it. A
+    /// "file not found" error is ignored.
+    ///
+    /// Postponing the error is safe. The manifest only lists the log's segments and batches, and the records themselves
+    /// do not depend on this update.
     private func deferringFailure(_ write: () throws(LogError) -> Void) {
         do throws(LogError) {
             try write()
@@ -187,10 +189,11 @@ extension PartitionLog {
     /// offset, but a power failure or log recovery may have removed the file since then.
     private var needsSnapshotAtClose: Bool {
         if active.size > 0 { return true }
-        // The active segment is empty, so the producer snapshot would be at that segment's base offset. Such a snapshot
-        // must reflect all earlier records. Write the snapshot only if the log is known to be complete, and the
-        // producer state has reached the log end offset. The producer state can be behind if the log rolled to a higher
-        // offset and the next append failed.
+        // The active segment is empty, so the producer snapshot would be at the segment's base offset. Such a snapshot
+        // must contain the producer state of all earlier records. Write the snapshot only if both conditions hold:
+        // - The log is known to have no missing records.
+        // - The producer state has reached the log end offset. The state can lag if the log has started a new segment
+        //   after an offset gap, and the first append to that segment has failed.
         return size > 0 && health.missingRanges.isEmpty && !needsGapConfirmation
             && producers?.mapEndOffset == logEndOffset
     }

@@ -1,8 +1,8 @@
 package import Model
 
 extension PartitionLog {
-    /// The minimum period over which `bytesPerSecond` averages the append rate. If even the log's oldest segment is
-    /// younger than this, the period starts at the creation of that segment.
+    /// The minimum period over which `bytesPerSecond` averages the append rate. A shorter period is used only if all of
+    /// the log's segments are younger than this duration.
     private static let ratePeriodMin = Duration.minutes(30)
 
     /// Returns the recent rate of appends, from the sizes and the creation times of the newest segments.

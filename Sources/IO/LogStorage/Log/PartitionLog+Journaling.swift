@@ -3,8 +3,8 @@ internal import Journaling
 internal import Model
 public import Ports
 
-/// The batches that a log has appended since it last made its appends durable. The journal makes these batches durable
-/// by writing and syncing a copy.
+/// A range of newly appended batches that are not durable yet. The broker makes these batches durable by copying them
+/// to the write-ahead journal and syncing the journal.
 public struct JournalCommit: Sendable {
     /// The size in bytes of the journal entries that `PartitionLog.encode` writes for these batches.
     public let encodedSize: Int
@@ -34,7 +34,8 @@ extension PartitionLog {
     /// True if all changes are durable, in the log's files or in the journal. The segment files may still be unsynced.
     public var isCommitted: Bool { durableOffset == logEndOffset && !needsFlush }
 
-    /// The position in the log up to which the batches are durable, through either a flush or the journal.
+    /// The position up to which the log's batches are durable. A batch is durable once it has been synced to disk,
+    /// either in its segment file or in the write-ahead journal.
     var committedPoint: LogPoint {
         let synced = local.syncedSpan.end
         guard let journaled = flushState.journal.durablePoint else { return synced }
@@ -89,8 +90,9 @@ extension PartitionLog {
         }
     }
 
-    /// Calls `body` with the segment that contains `start` and with each later segment. The second argument is `start`
-    /// for the first segment, and the beginning of the segment for the later segments.
+    /// Calls `body` for each segment from the position `start` to the end of the log. `body` receives the segment and
+    /// the position at which to begin. That position is `start` in the first segment, and the first byte in every later
+    /// segment.
     private func forEachSegment<Failure: Error>(
         from start: LogPoint, _ body: (Segment, LogPoint) throws(Failure) -> Void
     ) throws(Failure) {
@@ -112,15 +114,16 @@ extension PartitionLog {
 
     // MARK: Releasing entries
 
-    /// True if the journal may have the only durable copy of some batches.
+    /// True if some batches of this log may be durable only in the write-ahead journal, because the segment files have
+    /// not been synced yet.
     public var hasUnsyncedCommits: Bool { flushState.journal.hasUnsyncedCommits }
 
-    /// Returns a request to sync this log's segment files, so that the journal can discard its current entries for this
-    /// log. Until that sync, the journal may have the only durable copy of some batches. The request works even if the
+    /// Returns a request to sync this log's segment files. Until that sync, the write-ahead journal may have the only
+    /// durable copy of some batches. After the sync, the journal can discard its copy. The request works even if the
     /// log's directory was renamed.
     ///
-    /// Returns nil if no batch depends on the journal. Also returns nil if the log is closed and has no open handles
-    /// for its unsynced files.
+    /// Returns nil if all batches in the journal are already synced in the segment files. Also returns nil if the log
+    /// is closed and has not kept its unsynced files open.
     public func prepareWriteBack() -> FlushRequest? {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
@@ -148,12 +151,12 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// An object with which any thread can record a completed flush in the log's manifest file. The value is nil if the
-    /// log is closed or has no directory yet.
+    /// An object that writes the log's synced position to the log's manifest file. Any thread can use the object. The
+    /// value is nil if the log is closed or has no directory yet.
     ///
-    /// After a flush with `defersManifestWrite`, the caller must call `write` on this object, and then sync the
-    /// manifest file. Without that sync, the kernel would later write back the manifest files of all logs in one burst
-    /// of disk I/O.
+    /// A flush with `defersManifestWrite` leaves that write to the caller. The caller must call `write` on this object,
+    /// and then sync the manifest file. Otherwise, the unsynced manifest files of all logs would accumulate, and the
+    /// kernel would write them in one burst of disk I/O.
     public var manifestUpdate: ManifestUpdate? {
         isOnDisk ? ManifestUpdate(manifest: local.manifest, directory: directory) : nil
     }
@@ -164,10 +167,11 @@ public struct ManifestUpdate: Sendable {
     let manifest: ManifestFile
     let directory: String
 
-    /// Writes to the log's manifest file how far the latest flush has synced the log. Blocks on disk I/O.
+    /// Records the result of the latest flush in the log's manifest file: the position up to which the log is synced.
+    /// Blocks on disk I/O.
     ///
-    /// Writes nothing if the log has itself written the manifest file after that flush, or if the log was closed or
-    /// renamed after that flush.
+    /// The write is skipped if another write has updated the manifest file since that flush. It is also skipped if the
+    /// log has been closed or renamed.
     ///
     /// - Returns: A request to sync the manifest file, which the caller must execute next. Nil if the manifest file is
     ///   already durable.

@@ -1,7 +1,7 @@
 public import Model
 internal import Ports
 
-/// The health of the log, and the other values that its manifest stores (decision 0300).
+/// Access to the state in the log's manifest file, such as whether the log has lost records (decision 0300).
 extension PartitionLog {
     /// The name of the manifest file in a log's directory.
     public static let manifestName = ManifestFile.name
@@ -56,8 +56,8 @@ extension PartitionLog {
         set { local.corruptRanges = newValue }
     }
 
-    /// The evidence that the log may lack acknowledged records, or nil. The value equals `health.loss`, but reading it
-    /// does not examine the segments.
+    /// The evidence that the log may have lost acknowledged records, or nil if there is no such evidence. `health.loss`
+    /// has the same value, but is more expensive to read because `health` examines the segments.
     public internal(set) var loss: ReplicaHealth.Loss? {
         get { local.loss }
         set { local.loss = newValue }
@@ -80,13 +80,13 @@ extension PartitionLog {
         try local.storeManifestIfPossible(by: .now)
     }
 
-    /// Copies the health state (`loss` and `needsRebuild`) from `source`, the log that this log replaces. Call this
-    /// method only after all records have been copied into this log. The next flush makes the change durable.
+    /// Copies the information about lost or unreliable records (`loss` and `needsRebuild`) from `source`, the log that
+    /// this log replaces. Call this method only after this log has received all its records. The next flush makes the
+    /// change durable.
     ///
-    /// - Parameter isRebuilt: True if the records were fetched from the leader, and false if they were copied from
-    ///   `source`. The leader's records need no repair, so if the value is true, `needsRebuild` and
-    ///   `loss.unreliableOffset` are cleared instead of copied. The value is stored in the manifest file, so that the
-    ///   broker can finish replacing `source` after a restart.
+    /// - Parameter isRebuilt: True if this log's records were copied from the leader instead of from `source`. The
+    ///   leader's records need no repair, so the method then clears `needsRebuild` and `loss.unreliableOffset`. The
+    ///   flag is stored on disk, so that the broker can finish replacing `source` after a restart.
     public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
         try setNeedsRebuild(source.needsRebuild && !isRebuilt)
         var inherited = source.loss
@@ -127,10 +127,10 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
     }
 
-    /// Records in the log's manifest that this log uses the write-ahead journal of `directory`. With this record, a
-    /// later startup can detect that the log was moved to another log directory without its journal.
+    /// Stores in the log's manifest file which log directory has this log's write-ahead journal. If the log is later
+    /// moved to another log directory without the journal, the broker can detect the move at startup.
     ///
-    /// The record becomes durable with the log's next sync.
+    /// The change becomes durable with the log's next sync.
     public func setJournalDirectory(_ directory: DirectoryID) throws(LogError) {
         guard local.manifest.head.journalDirectory != directory else { return }
         local.manifest.edit { $0.journalDirectory = directory }
@@ -139,8 +139,8 @@ extension PartitionLog {
 
     // MARK: The start offset
 
-    /// The log start offset that would survive a power failure: `earliestOffset` without the changes that no flush has
-    /// synced yet.
+    /// The log start offset that would survive a power failure. If the log start offset has advanced but the change is
+    /// not synced yet, this value is still the old offset.
     public var durableLogStartOffset: Offset {
         guard !flushState.logStartChanges.isEmpty else { return earliestOffset }
         let synced = local.manifest.syncedWrite
@@ -148,11 +148,11 @@ extension PartitionLog {
         return min(earliestOffset, unsynced?.previous ?? earliestOffset)
     }
 
-    /// Writes the log start offset to the manifest file. The next flush makes that write durable
+    /// Writes the log start offset to the log's manifest file. The next flush makes that write durable
     /// (docs/design/storage.md).
     ///
-    /// If the disk is too full for the write, this method does not throw, because deleting records must work on a full
-    /// disk. A later checkpoint then stores the offset.
+    /// If the disk is full, this method skips the write instead of throwing, because deleting records must work on a
+    /// full disk. A later flush retries the write.
     ///
     /// - Parameter previous: The log start offset before its last change.
     public func persistLogStart(after previous: Offset) throws(LogError) {
@@ -163,10 +163,11 @@ extension PartitionLog {
         do throws(LogError) {
             write = try local.storeManifestIfPossible(by: .nextFlush)
         } catch {
-            // The write has failed, and the error will soon take the log directory offline. Until then, the replica
-            // must not report the new log start offset as durable. A change counts as durable once the manifest write
-            // with its sequence number is synced. So record this change with the sequence number `.max`, which no write
-            // reaches.
+            // The manifest write has failed, so the replica must not report the new log start offset as durable. The
+            // error will soon take the log directory offline.
+            //
+            // Each entry in `logStartChanges` holds the number of the manifest write that makes the change durable. No
+            // write has the number `.max`, so this change never counts as durable.
             flushState.logStartChanges.append((.max, previous))
             throw error
         }
@@ -199,10 +200,11 @@ extension PartitionLog {
             }
     }
 
-    /// The offset below which this log may contain offset gaps that it has copied from another log.
+    /// An upper bound on the offset gaps that this log has copied from another log. For example, a follower copies the
+    /// gaps that compaction has left in the leader's log.
     ///
-    /// For example, a follower copies the gaps that compaction has left in the leader's log. When a copied batch
-    /// contains a gap or directly follows a gap, this value advances to the end offset of that batch.
+    /// Whenever a copied batch contains a gap or directly follows a gap, this value advances to the end offset of that
+    /// batch.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
     /// True if the log may lack tombstones or transaction markers, because the leader's compaction removed them before
@@ -214,9 +216,10 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // Write `needsRebuild` to the manifest file. On a full disk, the write can fail without an error, which is
-        // safe. The flag matters only after the follower has appended a batch that skips offsets, and that append
-        // writes the whole manifest again, including the flag.
+        // Write `needsRebuild` to the manifest file, unless the disk is full.
+        //
+        // Skipping the write is safe. The flag must be on disk only once this follower appends a batch with an offset
+        // gap. That append also writes the manifest file, including the flag.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 
@@ -224,12 +227,12 @@ extension PartitionLog {
     /// offsets.
     public var mayHaveOffsetGaps: Bool { segments.contains(where: \.mayHaveGaps) }
 
-    /// Records in the manifest file that the offset gap before a batch is valid, so that log recovery does not treat
-    /// the gap as damage. Call this before the batch is written.
+    /// Marks an offset gap as intentional in the log's manifest file, so that log recovery does not treat the gap as
+    /// damage. Call this method before writing the batch that follows the gap.
     ///
-    /// If the manifest lists no gap at all, recovery treats every gap in the log as damage. For a log's first gap, this
-    /// method therefore syncs the manifest file at once, and blocks on disk I/O. For later gaps, the file is synced
-    /// with the log's next flush.
+    /// Recovery accepts gaps only if the manifest on disk shows that the log has at least one intentional gap. For the
+    /// log's first gap, this method therefore syncs the manifest at once, and blocks on disk I/O. For later gaps, the
+    /// log's next flush syncs the manifest.
     ///
     /// - Parameter end: The end offset of the batch that follows the gap.
     func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
@@ -244,11 +247,11 @@ extension PartitionLog {
         }
     }
 
-    /// Stops log recovery from accepting offset gaps beyond the current log end offset. Call this method after a
+    /// Lowers the manifest's `gapEnd` and `unlistedEnd` to at most the log end offset. Call this method after a
     /// truncation has become durable.
     ///
-    /// The manifest stores two offsets, `gapEnd` and `unlistedEnd`, below which recovery accepts gaps as valid. This
-    /// method lowers both to at most the log end offset. Otherwise, recovery could mistake damage in newly appended
+    /// Log recovery treats offset gaps below these two limits as valid. If a limit stayed above the end of the
+    /// truncated log, new batches would be appended below that limit. Recovery could then mistake damage in the new
     /// batches for a valid gap.
     func limitGapsToLogEnd() {
         local.manifest.edit { head in
@@ -269,9 +272,9 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // Sync the active segment if it lies entirely below `unlistedEnd`. Below that offset, recovery accepts every
-        // offset gap as valid. Without the sync, a power failure could lose the segment's last batches, and recovery
-        // would not notice the loss.
+        // Flush the active segment before the roll if log recovery could not detect a loss of its last batches. A power
+        // failure that removes these batches leaves an offset gap before the new segment. Recovery would not report
+        // that gap if it is below the offset `unlistedEnd`, where all gaps count as valid.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

@@ -118,13 +118,14 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Marks the log as unreliable if its transaction state may be wrong. A follower whose log has this mark rebuilds
-    /// the log from the leader.
+    /// Marks the log as unreliable if its transaction state may be wrong. A follower replaces an unreliable log with a
+    /// new copy of the leader's log.
     ///
-    /// The broker has restored the transaction state by loading a producer snapshot and replaying the records after it.
-    /// The result may be wrong if some of these records were missing and the log has transactional producers.
+    /// Call this method after loading a producer snapshot and replaying the later records. If some of these records are
+    /// missing and the log has transactional producers, the replay may have produced a wrong state.
     ///
-    /// - Parameter limit: Identifies the snapshot that was loaded: it is the newest snapshot at or below this offset.
+    /// - Parameter limit: The upper limit that was used to select the snapshot. The caller has loaded the newest
+    ///   snapshot at or below this offset.
     func markIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {
         let replayStart = snapshots.last { $0 <= limit } ?? .none
         guard

@@ -284,8 +284,8 @@ extension PartitionLog {
         guard isOnDisk, !lacksProducerState, let inherited = source.producers,
             producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true
         else { return }
-        // The state that this log has just taken from `source` is only in memory. After a restart, recovery may load
-        // the producer snapshot at the start of the active segment, so add the new state to that snapshot too.
+        // Save the producer state that was just copied from `source`, because it is only in memory so far. Add that
+        // state to the producer snapshot at the active segment's base offset, which recovery may load after a restart.
         let base = active.baseOffset
         var table = try producerState(before: active, now: now)
         table.moveEndOffset(at: base)

@@ -77,7 +77,8 @@ extension PartitionLog {
             try complete(prepareFlush())
         }
         try storeManifestBeforeRoll(to: base)
-        // Sync a pending truncation. Otherwise truncated batches could reappear before the new segment.
+        // If the old segment was truncated and the truncation is not durable yet, sync the segment's file now.
+        // Otherwise, a power failure could bring the removed batches back in the middle of the log.
         if let file = closed.openLogFile, flushState.isWaiting(file) {
             try syncing { () throws(FileError) in try file.sync() }
         }

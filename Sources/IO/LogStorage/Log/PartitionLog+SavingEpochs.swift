@@ -6,16 +6,17 @@ internal import Records
 /// The append methods for the metadata log. They keep the leader epoch checkpoint file consistent with the log's
 /// batches, even after a crash (decision 0508).
 ///
-/// This consistency matters if an operator mistakenly starts Apache Kafka on the files of a crashed node, because Kafka
-/// trusts the checkpoint file. Partition logs are safe from this mistake: Martlet creates a subdirectory (`KafkaGuard`)
-/// whose name makes Kafka exit at startup. But Kafka uses the metadata log before it finds that subdirectory.
+/// An operator may mistakenly start Apache Kafka on the files of a crashed node, and Kafka relies on the checkpoint
+/// file being correct. Only the metadata log needs this protection. Kafka opens that log first, and a special
+/// subdirectory (`KafkaGuard`) then makes Kafka exit before it uses the partition logs.
 extension PartitionLog {
-    /// Like `append(replicated:now:)`, but first rewrites the leader epoch checkpoint file if it lacks the epochs of
-    /// the new batches. That file is synced later, with the log's next recovery point checkpoint. A sync in this method
-    /// would block the Raft driver, and would prevent elections on slow disks.
+    /// Like `append(replicated:now:)`, but first adds any new leader epochs to the leader epoch checkpoint file.
     ///
-    /// A crash can leave epoch entries at or beyond the log end offset. Kafka and Martlet remove such entries at
-    /// startup.
+    /// This method does not sync that file, because a sync would block the Raft driver and could prevent elections on a
+    /// slow disk. The file is synced with the log's next recovery point checkpoint.
+    ///
+    /// After a crash, the file may list epochs whose batches never reached the log. This is harmless, because both
+    /// Kafka and Martlet remove such epochs at startup.
     public func appendAfterSavingEpochs(
         replicated bytes: SharedBytes, now: Timestamp
     ) throws(LogError) -> AppendResult? {

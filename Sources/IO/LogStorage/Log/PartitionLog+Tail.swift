@@ -39,10 +39,13 @@ extension PartitionLog {
     }
 
     /// Decides whether an append of `count` bytes can be buffered in memory. If so, returns the memory budget to charge
-    /// for these bytes. Returns nil if the append must be written to the segment file at once.
+    /// for these bytes.
     ///
-    /// The result is nil if file descriptors are scarce. It is also nil if one write to the journal could not hold both
-    /// the new bytes and the log's earlier bytes that are not durable yet.
+    /// Returns nil if the append must be written to the segment file at once, which happens in these cases:
+    ///
+    /// - The log has no memory budget.
+    /// - File descriptors are scarce.
+    /// - After the append, the log's non-durable bytes would not fit into a single write to the write-ahead journal.
     func tailBudget(forAppending count: Int) -> TailBudget? {
         guard let tailBudget, fileSystem.descriptorPressure == .ample else { return nil }
         let (committed, segment) = (committedPoint, active)

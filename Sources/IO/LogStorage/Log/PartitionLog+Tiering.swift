@@ -57,7 +57,8 @@ public struct SegmentUploadSource: Sendable {
     public let spanVerifier: SpanVerifier
 }
 
-/// The producer snapshot at the end of a sealed segment, which an upload reads outside the event loop.
+/// A reference to the producer snapshot file for the end offset of a sealed segment. An upload to tiered storage uses
+/// this reference to read the file outside the event loop.
 public struct StoredProducerSnapshot: Sendable {
     let fileSystem: any FileSystem
     let path: String
@@ -84,10 +85,11 @@ public struct StoredProducerSnapshot: Sendable {
 
 /// The methods for logs whose oldest records are only in tiered storage (docs/design/tiered-storage.md).
 ///
-/// All other operations of the log see only the local segments. The log keeps the leader epochs from `earliestOffset`
-/// on, because the epochs identify the remote segments that belong to this log.
+/// All other operations of the log use only the local segments. However, the log also keeps the leader epochs of its
+/// remote records, starting at `earliestOffset`. The broker uses these epochs to determine which remote segments belong
+/// to this log.
 extension PartitionLog {
-    /// True if the manifest records that the log's first records may be in tiered storage.
+    /// True if the log's oldest records may be in tiered storage. This flag is stored in the log's manifest file.
     public var isTiered: Bool { local.manifest.head.isTiered }
 
     /// The sealed segments that have records at or above the log start offset, in ascending order.
@@ -208,9 +210,9 @@ extension PartitionLog {
     public func markTiered() throws(LogError) {
         guard !isTiered else { return }
         try ensureFilesExist()
-        // Store the current log start offset in the same manifest write that sets `isTiered`. The manifest's old start
-        // offset may be too low. For a log that is not tiered, recovery corrects such a value to the base offset of the
-        // first local segment. For a tiered log, recovery makes no such correction.
+        // Also update the log start offset in the manifest, because the stored offset may be too low. For a log without
+        // tiering, recovery corrects a low offset by raising it to the first local segment. For a tiered log, recovery
+        // cannot make this correction, because earlier records may be in tiered storage.
         local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
         do throws(LogError) {
             try local.storeManifest(by: .now)

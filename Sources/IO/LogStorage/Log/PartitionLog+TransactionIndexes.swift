@@ -7,12 +7,12 @@ internal import Records
 /// Rebuilding the transaction indexes that are missing, incomplete or corrupt (decision 0300). Without its index entry,
 /// an aborted transaction would be visible to `read_committed` consumers.
 extension PartitionLog {
-    /// Rebuilds the transaction indexes that are corrupt, and the indexes of the segments for which `isIncomplete`
-    /// returns true. Each index is replaced atomically and durably, so an interrupted rebuild is repeated at the next
-    /// startup.
+    /// Rebuilds a segment's transaction index if the index is corrupt, or if `isIncomplete` returns true for the
+    /// segment. Each index is replaced atomically and durably. A crash during the rebuild therefore leaves the old
+    /// index, and the next startup repeats the rebuild.
     ///
-    /// If the rebuild finds a corrupt batch, it marks the segment as damaged from that batch on, because the corrupt
-    /// bytes could contain an abort marker.
+    /// If the rebuild finds a corrupt batch, it marks the rest of the segment as damaged. The corrupt bytes could have
+    /// contained an abort marker, so the outcome of the transactions is unknown from there on.
     func rebuildTransactionIndexes(now: Timestamp, isIncomplete: (Segment) throws(LogError) -> Bool)
         throws(LogError)
     {
@@ -53,8 +53,11 @@ extension PartitionLog {
         return table
     }
 
-    /// Sets the `firstUndecidedOffset` of each corrupt range. The value is the first offset of the oldest transaction
-    /// that is open at the start of the range, or the range's start offset if no transaction is open.
+    /// Sets `firstUndecidedOffset` for each corrupt range of the log. From that offset on, the outcome of transactions
+    /// may be unknown, because the corrupt range may contain their markers.
+    ///
+    /// If transactions are open where the range starts, the value is the first offset of the oldest open transaction.
+    /// Otherwise, the value is the range's start offset.
     func findUndecidedOffsets(now: Timestamp) throws(LogError) {
         for segment in segments {
             for (index, damage) in segment.damage.enumerated() {

@@ -32,9 +32,9 @@ extension PartitionLog {
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
         guard isOnDisk, offset < logEndOffset, offset >= segments[0].baseOffset else { return nil }
         let span = try remainingSpans(afterTruncatingTo: offset).spans.last
-        // Leave all the work to `truncate` if the truncation goes below the log start offset. For such a truncation,
-        // the code below would lower the log start offset in the manifest file. That is unsafe, because the caller
-        // might never call `truncate`. Records that were already deleted would then become visible again.
+        // Do not prepare a truncation that goes below the log start offset. The preparation would lower the log start
+        // offset in the manifest file. If the caller then never called `truncate`, deleted records would become visible
+        // again.
         guard span.end.offset >= logStartOffset else { return nil }
         try endCleaning()
         try withdrawClaims(after: span, lowersStart: true, by: .nextFlush)
@@ -44,8 +44,8 @@ extension PartitionLog {
 
     /// Computes the result of a truncation to `offset`, without truncating the log.
     ///
-    /// - Returns: `point` is the new end of the log. `spans` describes the batches that would remain in the segment
-    ///   that contains `offset`, in the form that the manifest file uses.
+    /// - Returns: `point` is the new end of the log. `spans` lists the remaining batches of the truncated segment, as
+    ///   entries for the log's manifest file.
     private func remainingSpans(afterTruncatingTo offset: Offset) throws(LogError) -> (
         point: LogPoint, spans: SegmentSpans
     ) {
@@ -58,13 +58,14 @@ extension PartitionLog {
 
     /// Removes all records at and above `offset`. Returns true if any records were removed. Blocks briefly on disk I/O.
     ///
-    /// The log can end below `offset` afterwards. If `offset` is inside a batch, the whole batch is removed. If
-    /// `offset` is in a range of missing records or directly after an offset gap, the log normally ends with the last
-    /// batch before that range or gap.
+    /// The new log end offset can be lower than `offset`:
+    ///
+    /// - If `offset` is inside a batch, the whole batch is removed.
+    /// - If the log has no records just below `offset`, the log normally ends directly after its last remaining batch.
     ///
     /// - Parameter destination: A directory from which an operator can recover the removed records. This method moves
-    ///   whole segments there instead of deleting them. Before the call, a `SetAsideCopyTask` for `tail(from: offset)`
-    ///   must have finished copying to that directory.
+    ///   only whole segments there. The caller must save the other removed records first, by running a
+    ///   `SetAsideCopyTask` for `tail(from: offset)` to completion.
     @discardableResult
     public func truncate(
         to offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil
@@ -160,9 +161,11 @@ extension PartitionLog {
         try syncDirectory()
     }
 
-    /// Prepares the log's manifest file for a truncation that removes the batches after `span`. The manifest lists the
-    /// batches that are safely on disk, so this method durably removes the affected batches from that list. The write
-    /// is skipped if `prepareTruncation` has already made the same change. Blocks on disk I/O.
+    /// Updates the log's manifest file before a truncation. The manifest lists the batches that the log must contain,
+    /// so this method durably removes the batches to be truncated from that list. It skips the write if
+    /// `prepareTruncation` has already removed them. Blocks on disk I/O.
+    ///
+    /// - Parameter span: The last range of batches that the truncation keeps.
     private func withdrawClaims(
         after span: LogSpan, lowersStart: Bool, by deadline: ManifestFile.Deadline = .now
     ) throws(LogError) {

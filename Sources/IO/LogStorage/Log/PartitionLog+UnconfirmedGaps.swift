@@ -10,13 +10,14 @@ extension PartitionLog {
     /// lost segments. `confirmGaps` clears the value. Reading this value does not examine the segments.
     public var needsGapConfirmation: Bool { local.unconfirmedOffsets != nil }
 
-    /// The offset gaps that may be lost segments, because the log was opened without a manifest and no other replica
-    /// has confirmed the gaps yet. `health.unconfirmedGaps` reports this value.
+    /// The offset gaps whose cause is still unknown. If a log is opened without its manifest file, a gap between
+    /// segments can come from compaction or from a lost segment. Such a gap stays in this list until it has been
+    /// compared with another replica. `health.unconfirmedGaps` reports this value.
     var unconfirmedGaps: [Range<Offset>] {
         guard let offsets = local.unconfirmedOffsets else { return [] }
         var gaps: [Range<Offset>] = []
-        // Include the gap before the first segment, unless retention or DeleteRecords has advanced the log start offset
-        // past that gap.
+        // Offsets can also be missing before the first segment. Count these offsets as a gap, unless retention or
+        // DeleteRecords has removed them.
         let first = segments[0].baseOffset
         if remoteStartOffset == nil, logStartOffset == first, offsets.lowerBound < first,
             first <= offsets.upperBound, local.manifest.head.startOffset < first
@@ -33,8 +34,8 @@ extension PartitionLog {
         return gaps
     }
 
-    /// Records that no segments were lost in the log's offset gaps. The log then stops reporting these gaps in
-    /// `unconfirmedGaps`.
+    /// Marks the log's offset gaps as harmless, which means that they were not caused by lost segment files. The log
+    /// then stops reporting these gaps in `unconfirmedGaps`.
     public func confirmGaps() throws(LogError) {
         guard needsGapConfirmation else { return }
         local.unconfirmedOffsets = nil

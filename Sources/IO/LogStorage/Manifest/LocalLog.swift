@@ -19,8 +19,8 @@ final class LocalLog {
     /// The last element of `segments`. Every request for the partition reads this segment. A separate property avoids
     /// the additional CPU cache miss of an access to the array.
     private(set) var active: Segment
-    /// The last run of consecutive batches that has been synced to disk. The end of this run is the position up to
-    /// which the log is synced.
+    /// Describes the last record batches that have been synced to disk. The log is synced up to the position
+    /// `syncedSpan.end`.
     var syncedSpan: LogSpan
     /// A description of the data that this log has lost, or nil if no loss is known. The manifest file stores this
     /// value.
@@ -32,7 +32,7 @@ final class LocalLog {
     var unconfirmedOffsets: Range<Offset>? {
         didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
     }
-    /// The corrupt offset ranges that the background log scrubber is checking or repairing.
+    /// The log's corrupt offset ranges. A background task (the log scrubber) is checking or repairing these ranges.
     var corruptRanges: [CorruptRange] = []
     /// True if the log scrubber has decided to repair the `corruptRanges` by rebuilding the whole log from the leader.
     var isRepairedByRebuild = false
@@ -70,8 +70,8 @@ final class LocalLog {
         manifest.claim(upTo: syncedSpan) { spans(after: $0, before: syncedSpan.end) }
     }
 
-    /// Writes the fixed-size first part (the head) of the manifest file, with the log's current synced position and all
-    /// pending edits. Returns the sequence number of the write.
+    /// Saves the position up to which the log is synced, and all pending manifest edits, in the manifest file. Only the
+    /// file's fixed-size first part (the head) is written. Returns the sequence number of the write.
     @discardableResult
     func storeManifest(by deadline: ManifestFile.Deadline) throws(LogError) -> UInt64 {
         try manifest.store(by: deadline, claim: claim)
@@ -96,9 +96,11 @@ final class LocalLog {
     ///   the manifest with `ManifestFile.store` instead.
     func deferManifestWrite() -> Bool { manifest.deferStore(claim: claim) }
 
-    /// Writes the manifest file, so that the next flush can sync it. The file's header is updated, and its body (the
-    /// list of older batches) is rewritten only if necessary. If the disk is full, this method skips the writes instead
-    /// of throwing.
+    /// Writes the log's manifest file, so that the next flush can sync the file. The manifest lists the batches that
+    /// the log must contain.
+    ///
+    /// This method updates the file's header, and rewrites the rest of the file only if necessary. If the disk is full,
+    /// the method skips the writes instead of throwing.
     func prepareManifest() throws(LogError) {
         guard try storeManifestIfPossible(by: .nextCheckpoint) != nil else { return }
         let end = active.spans.end
@@ -119,30 +121,31 @@ final class LocalLog {
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the log's manifest, which lists the batches that are synced to disk. The next flush writes the updated
-    /// manifest to its file.
+    /// Updates the log's manifest in memory after a change to the segments. The manifest lists the batches that are
+    /// synced to disk. The next flush writes the manifest to its file.
     ///
-    /// Call this method after a segment was replaced or lost. Also call it after a change to `Segment.spans`, which
-    /// describes the batches in a segment.
+    /// Call this method if a segment was replaced or lost, or if a segment's summary of its batches (`Segment.spans`)
+    /// has changed.
     ///
     /// - Parameter offsets: The offset range of the segments whose files have changed, or nil if no file has changed.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // `syncedSpan.end` is the file position up to which the log is synced. That position is no longer valid,
-            // because it lies in a segment whose file was replaced or lost. Move the position to the start of the next
+            // The log is synced up to the file position `syncedSpan.end`. The segment file with that position was
+            // replaced or lost, so the position is no longer valid. Advance the position to the start of the next
             // segment, or to the end of the log if there is no next segment.
             //
-            // This does not skip any unsynced bytes. A replacement file is fully synced, and a lost file has no bytes
-            // left to sync.
+            // It is safe to count the whole segment as synced. A replacement file is fully synced, and a lost file has
+            // no bytes left to sync.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // The manifest lists the log's batches in two parts: the body has the older batches, and the head has the
-            // newer batches. One segment can have entries in both parts. `claim` recomputes only the head, so such a
-            // segment could end up with a mix of outdated and current entries. To prevent this, first remove the
-            // entries of the body's last segment, so that `claim` recomputes all entries of that segment.
+            // Update the manifest, which lists the log's synced batches.
+            //
+            // The manifest has a section for older batches (the body) and a section for the newest batches. `claim`
+            // updates only the second section. A segment that is listed in both sections would thus be updated only in
+            // part. To prevent that, first remove the entries of the body's last segment.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -151,11 +154,12 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Updates the log's manifest, the file that lists the synced batches, before the log is truncated. This method
-    /// makes two changes, which must both be durable before the truncation:
+    /// Prepares the log's manifest file for a truncation of the log. The manifest lists the batches that are synced to
+    /// disk. This method makes two changes, which must both be durable before the truncation:
     ///
-    /// - It removes the batches after `span` from the manifest.
-    /// - It increments the manifest's `generation`, so that the log's existing journal entries become invalid.
+    /// - It removes the batches that will be truncated from the manifest.
+    /// - It increments the manifest's `generation`. This invalidates the log's existing entries in the write-ahead
+    ///   journal.
     ///
     /// - Parameter span: The last range of batches that the truncation keeps.
     /// - Parameter oldEnd: The log end offset before the truncation.
@@ -166,10 +170,12 @@ final class LocalLog {
         let removed = segments[segmentIndex(for: span.end.segment)...]
         manifest.edit { head in
             head.generation += 1
-            // Make recovery accept all offset gaps below the old log end offset. The truncation first removes
-            // batches from the manifest (the file that lists the log's batches), and then from disk. After a crash
-            // between these steps, the batches are still on disk, but the manifest no longer shows that the gaps
-            // between them are valid. Without `unlistedEnd`, recovery could mistake these gaps for lost records.
+            // Keep log recovery from reporting a false data loss if the broker crashes during this truncation.
+            //
+            // Recovery uses the manifest file to distinguish valid offset gaps from lost records. A truncation removes
+            // batches first from the manifest, and then from the segments. After a crash between these steps, the
+            // segments can have valid gaps that the manifest no longer lists. Raise `unlistedEnd`, because recovery
+            // accepts all gaps below that offset.
             if removed.contains(where: \.mayHaveGaps) {
                 head.unlistedEnd = max(head.unlistedEnd, oldEnd)
             }

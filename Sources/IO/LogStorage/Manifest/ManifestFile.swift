@@ -30,7 +30,7 @@ final class ManifestFile: Sendable {
         case now
     }
 
-    /// The part of a flush request that concerns the manifest.
+    /// Specifies what a flush of the log must sync in order to make the log's manifest file durable.
     struct SyncRequest: Sendable {
         /// The sequence number of a write to the manifest file. The flush makes this write and all earlier writes
         /// durable.
@@ -55,32 +55,34 @@ final class ManifestFile: Sendable {
         /// `ProtectedBlock`).
         var written: UInt64 = 0
         var synced: UInt64 = 0
-        /// The sequence number of the latest urgent write to the manifest file. An urgent write must be synced by the
-        /// log's next flush. Other writes may stay unsynced until the log's next checkpoint.
+        /// The sequence number of the latest urgent write to the manifest file. A write is urgent if the log's next
+        /// flush must sync it. Other writes may stay unsynced for longer (see `Deadline.nextCheckpoint`).
         var urgent: UInt64 = 0
         /// The sequence number of the write that created the manifest file.
         var created: UInt64 = 0
         /// The part of the manifest file that must not be overwritten.
         ///
-        /// The file consists of a head and a body, and the head stores the position of the body. A new body is written
-        /// to a free position, and then the head is updated. Until that update is synced, a crash can bring back the
-        /// old head, so the old body must stay intact too.
+        /// The file's header points to a list of the log's older batches. An update writes a new list to unused space
+        /// in the file, and then points the header to the new list. The old list must stay intact until the header is
+        /// synced, because a crash could bring back the old header.
         ///
-        /// - `bytes` is the byte range that covers the current body and any old body that is still needed.
-        /// - `since` is the sequence number of the write that updates the head. After that write is synced, `bytes`
-        ///   shrinks to the current body.
+        /// - `bytes`: The byte range that covers the current list and any old list that is still needed.
+        /// - `since`: The sequence number of the header write. Once that write is synced, `bytes` shrinks to the
+        ///   current list.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
-        /// True if the body of the manifest file must be rewritten because it no longer matches the log's segments. The
-        /// body is the part of the file that lists the log's older batches.
+        /// True if the manifest file's list of older batches (the file's "body") no longer matches the log's segments,
+        /// and must be rewritten.
         var needsBody = false
-        /// The latest update of the manifest file's body, if that update is written but not yet synced. A manifest file
-        /// lists the log's newest batches in its head, and all older batches in its body.
+        /// A new version of the manifest file's list of older batches. The value is set while this version has been
+        /// written to the file but not yet synced.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
         /// The new version of the manifest file's fixed-size header, which `writeDeferredHead` must write later. Any
         /// other write to the manifest file cancels that deferred write.
         var deferredHead: ManifestHead?
-        /// False once the log was renamed or closed, because another log may then use the file's path.
+        /// True if a write to the manifest file may be left to a background thread (see `deferStore`). The value
+        /// becomes false when the log is renamed or closed. Another log may then use the same path, and a late write
+        /// could overwrite that log's manifest.
         var allowsDeferredWrites = true
 
         mutating func forgetFile() {
@@ -186,8 +188,8 @@ final class ManifestFile: Sendable {
         withFileLock { $0.forgetFile() }
     }
 
-    /// Runs `body` while no other thread writes the manifest file. Also cancels the write that `deferStore` has
-    /// prepared, if there is such a write.
+    /// Runs `body` while holding the lock that guards writes to the manifest file. If `deferStore` has postponed a
+    /// write to the file, this method cancels that write.
     private func withFileLock<Value: Sendable, Failure: Error>(
         _ body: (inout State) throws(Failure) -> Value
     ) throws(Failure) -> Value {
@@ -213,7 +215,8 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest.head) }
     }
 
-    /// Changes the manifest's list of batches (its spans) in memory. The next `store` writes the change.
+    /// Edits the in-memory copy of the log's manifest, which lists the record batches that the log must contain. The
+    /// next call of `store` writes the change to the manifest file.
     func editSpans(_ change: (inout LogManifest) -> Void) {
         state.withLock { change(&$0.manifest) }
     }
@@ -277,8 +280,8 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Cancels the manifest write that `deferStore` has prepared, and prevents further deferred writes. Call this
-    /// before the log is closed or its directory is renamed.
+    /// Cancels any postponed write of the manifest file (see `deferStore`), and prevents later writes from being
+    /// postponed. Call this method before the log is closed or its directory is renamed.
     func endDeferredWrites() { withFileLock { $0.allowsDeferredWrites = false } }
 
     private func writeHead(_ state: inout State) throws(LogError) {
@@ -300,9 +303,11 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Empties the manifest file, which records which of the log's batches are on disk. This works even on a full disk
-    /// with a copy-on-write file system. If the file is still empty at the next startup, the broker recovers the log
-    /// without a manifest. A successful call of `store` fills the file again.
+    /// Empties the manifest file, which lists the batches that the log has on disk. Unlike a write, emptying the file
+    /// succeeds even on a full copy-on-write file system.
+    ///
+    /// The next successful call of `store` writes the manifest again. If the broker restarts before that call, it
+    /// recovers the log without a manifest.
     func discard() throws(LogError) {
         withFileLock { $0.forgetFile() }
         guard fileSystem.exists(path) else { return }
@@ -313,11 +318,11 @@ final class ManifestFile: Sendable {
 
     /// Returns whether a flush of the log must also sync the manifest file.
     ///
-    /// A flush for a checkpoint must sync every change to the file. Other flushes must sync the file only if one of
-    /// these changes is not durable yet:
+    /// If `isCheckpoint` is true, any unsynced change to the file requires a sync. Otherwise, only these unsynced
+    /// changes require a sync:
     ///
-    /// - A change to the manifest's body, which lists the log's older batches.
-    /// - A change that must be durable immediately or by the next flush (`Deadline.now` or `Deadline.nextFlush`).
+    /// - A change to the manifest's list of the log's older batches.
+    /// - An urgent change, which has the deadline `Deadline.now` or `Deadline.nextFlush`.
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
             let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
@@ -347,12 +352,12 @@ final class ManifestFile: Sendable {
 
     /// Records that the flush for `request` has synced the log's segments and the manifest file.
     ///
-    /// The manifest file has two parts: a head and a body. The head stores the location of the body, and must never
-    /// refer to an unsynced body. So the head keeps the old location while a new body is being written. If this flush
-    /// has synced a new body, this method stores the new location in the in-memory copy of the head.
+    /// The manifest file contains a list of the log's batch ranges (the body), and a header that points to that list.
+    /// The header may point to a new list only after the list has been synced. If this flush has synced a new list,
+    /// this method updates the pointer in the in-memory header.
     ///
-    /// - Parameter claim: A closure that adds the synced batches to the manifest. It is called only if the flush has
-    ///   synced a new body.
+    /// - Parameter claim: A closure that records the synced batches in the manifest. The closure is called only if the
+    ///   flush has synced a new list.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)

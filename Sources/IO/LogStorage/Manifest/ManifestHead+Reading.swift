@@ -13,9 +13,10 @@ extension ManifestHead {
         return head
     }
 
-    /// Throws if the manifest file of the log in `directory` has a valid checksum but an unknown format version. Such a
-    /// file may record that the log has lost records. If log recovery replaced the file, the broker would no longer
-    /// know about that loss.
+    /// Throws if the log's manifest file in `directory` has a valid checksum but an unknown format version.
+    ///
+    /// Log recovery must not replace such a file. The manifest may contain the information that the log has lost
+    /// records, and replacing the file would erase that information.
     static func rejectUnknownVersion(in directory: String, on fileSystem: any FileSystem)
         throws(LogError)
     {
@@ -30,8 +31,8 @@ extension ManifestHead {
                 + "node with that version")
     }
 
-    /// Reads and decodes the head of the manifest file in `directory`. The file stores two copies of its head. Returns
-    /// nil if the file is missing, or if both copies have an invalid checksum.
+    /// Reads and decodes the fixed-size header (`ManifestHead`) of the log's manifest file in `directory`. The file
+    /// stores two copies of this header. Returns nil if the file is missing, or if neither copy has a valid checksum.
     private static func decodeFile(in directory: String, on fileSystem: any FileSystem)
         throws(FileError) -> Result<ManifestHead, DecodeError>?
     {

@@ -153,8 +153,10 @@ struct BatchHeaderRepair {
         return nil
     }
 
-    /// Returns the patch for a header that cannot be decoded although the batch's CRC is valid. The patch corrects the
-    /// magic byte or a flipped bit in the base offset, because the CRC covers neither field.
+    /// Returns a correction for a batch header that cannot be decoded, or nil if no correction is found.
+    ///
+    /// The batch's CRC is valid, so the damage must be in a field that the CRC does not cover. This method corrects two
+    /// kinds of such damage: a wrong magic byte, and one flipped bit in the base offset.
     private func uncoveredFieldPatch(_ header: SharedBytes, _ range: Range<Int>) -> Patch? {
         guard header[Field.magic] == 2 else { return Patch(range, at: Field.magic, UInt8(2)) }
         let difference = header.integer(at: Field.baseOffset) ^ expectedOffset.rawValue

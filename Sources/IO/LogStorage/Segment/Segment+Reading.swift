@@ -95,8 +95,9 @@ extension Segment {
         return try scanner.header()
     }
 
-    /// Returns true if the batch to which a time index entry refers has the entry's timestamp. No checksum covers the
-    /// time index, so an entry must pass this check before it is used.
+    /// Checks a time index entry against the log. Returns true if the entry's timestamp equals the maximum timestamp of
+    /// the batch at the entry's offset. No checksum covers the time index, so an entry must pass this check before it
+    /// is used.
     func matchesBatch(_ entry: TimeIndex.Entry) throws(LogError) -> Bool {
         let start = try offsetIndex.floor(offset: entry.offset)?.position ?? 0
         guard start >= 0, start < size else { return false }

@@ -206,8 +206,10 @@ extension Segment {
         Int(try file.sizeOnDisk())
     }
 
-    /// Restores the segment's largest timestamp, which retention needs, from the last time index entry. If that entry
-    /// is wrong or missing, this method reads all batches to find the timestamp. The scrubber repairs the index later.
+    /// Restores the segment's largest timestamp from the last time index entry. Retention needs this timestamp.
+    ///
+    /// If that entry is wrong or missing, this method reads all batches to find the timestamp. The background integrity
+    /// scan (the scrubber) repairs the time index later.
     private func loadLargestTimestamp() throws(LogError) {
         maxTimestamp = timeIndex.last?.timestamp ?? .none
         offsetOfMaxTimestamp = timeIndex.last?.offset ?? baseOffset

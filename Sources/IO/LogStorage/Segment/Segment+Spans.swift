@@ -87,11 +87,12 @@ extension Segment {
         return point.position < end ? point : nil
     }
 
-    /// Verifies the base offsets and leader epochs of the batches in the byte range `bytes`. Blocks on disk I/O.
+    /// Checks for corrupt base offsets and leader epochs in the byte range `bytes`. A batch's CRC does not cover these
+    /// two fields. Blocks on disk I/O.
     ///
-    /// The CRC does not cover these fields. For each run of batches (`LogSpan`) with offset gaps, the log's manifest
-    /// file stores a hash of the fields. This method checks each such run against its hash, unless the run was checked
-    /// before.
+    /// The log's manifest file divides the segment into runs of adjacent batches (`LogSpan`). If a run has offset gaps,
+    /// the manifest stores a hash of the run's base offsets and leader epochs. This method recomputes the hash, and
+    /// throws if it differs. Runs that have already passed this check are skipped.
     func verifyDigests(in bytes: Range<Int>) throws(LogError) {
         try spans.forEach(in: bytes) { span throws(LogError) in
             guard span.digest != nil, !verifiedSpans.contains(span.start.position) else { return }
@@ -102,15 +103,18 @@ extension Segment {
         }
     }
 
-    /// Returns the byte position of the batch that contains `offset`, like `position(of:)`. Unless the position is
-    /// cached, this method also verifies the batch, because a corrupt base offset can lead the lookup to the wrong
-    /// batch.
+    /// Returns the byte position of the batch that contains `offset`.
     ///
-    /// The method throws if the batch does not contain `offset`, or if the following batch does not continue at the
-    /// next offset. These checks run only in the parts of the segment that have no offset gaps according to the log's
-    /// manifest file.
+    /// A corrupt base offset can lead the lookup to the wrong batch. Unlike `position(of:)`, this method therefore runs
+    /// two checks, and throws if either check fails:
     ///
-    /// - Parameter bound: If the batch that was found ends at or above this offset, the following batch is not checked.
+    /// 1. The batch must contain `offset`.
+    /// 2. The next batch must follow without an offset gap.
+    ///
+    /// The method skips both checks if the position is cached, or if this part of the segment may have legitimate
+    /// offset gaps.
+    ///
+    /// - Parameter bound: The second check runs only if the batch ends below this offset.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -121,9 +125,11 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // Find the span (a run of batches in the log's manifest) that should contain `offset`. Do not search by
-        // `position`. A corrupt base offset can have misled the lookup that produced `position`, so `position` might
-        // point into a later span.
+        // Find the span that should contain `offset`. A span is a sequence of adjacent batches, as listed in the log's
+        // manifest file.
+        //
+        // Search by `offset`, because `position` has not been verified yet. If a batch has a corrupt base offset, the
+        // caller may have computed a `position` in the wrong span.
         let index = spans.all.firstIndexAfter { $0.end.offset > offset }
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
@@ -138,7 +144,8 @@ extension Segment {
         }
     }
 
-    /// Returns the error for a batch that is not where the manifest expects it.
+    /// Returns the corruption error for a batch whose offsets do not match the log's manifest file. That file lists the
+    /// batches that the log must contain.
     static func misplacedBatch(at offset: Offset) -> LogError {
         .corruptBatch(.invalidOffsets(base: offset.rawValue, lastDelta: 0))
     }
@@ -156,8 +163,8 @@ extension Segment {
         var point = LogPoint(segment: baseOffset, position: position, offset: offset)
         point.offset = min(offset, try header(at: position)?.baseOffset ?? offset)
         guard span.epoch == nil else { return point }
-        // End the log right after the last batch that the truncation keeps. An offset gap may follow that batch. The
-        // log must not end inside the gap, because a restart could not restore such a log end offset.
+        // Set the new log end offset to the end of the last remaining batch. The requested offset can be higher, if it
+        // lies in an offset gap after that batch. A log end offset inside a gap would not survive a restart.
         let start = max(
             try offsetIndex.floor(position: position - 1)?.position ?? 0, span.start.position)
         var scanner = BatchScanner(
@@ -169,8 +176,8 @@ extension Segment {
         return point
     }
 
-    /// Returns the runs of batches (`LogSpan`) that the manifest would list for this segment after a truncation at
-    /// `point`.
+    /// Returns this segment's manifest entries as they would be after a truncation at `point`. The manifest is the file
+    /// that lists the log's batches. Each entry (`LogSpan`) describes a sequence of adjacent batches.
     func spans(upTo point: LogPoint) throws(LogError) -> SegmentSpans {
         var kept = spans
         var removedDigest: UInt64?
@@ -201,11 +208,11 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Returns true if the batch headers in this range of `file` do not match the digest that the log's manifest file
-    /// stores for them.
+    /// Hashes the headers of this sequence of batches in `file`. Returns true if the result differs from the expected
+    /// hash (`digest`), which comes from the log's manifest file.
     ///
-    /// Returns false if a header is unreadable, or if the manifest has no digest for this range. The manifest stores a
-    /// digest only for a range of batches that contains offset gaps.
+    /// Returns false if the hashes cannot be compared, because a header is unreadable or `digest` is nil. Only a
+    /// sequence with offset gaps has a `digest`.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }
         return try Self.digest(of: bytes, in: file) ?? digest != digest

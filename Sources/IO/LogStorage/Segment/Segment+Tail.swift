@@ -22,7 +22,8 @@ final class BufferedTail {
 
 /// The segment's *tail*: the batches that an active segment keeps in memory until a flush writes them (decision 0509).
 extension Segment {
-    /// The number of bytes that the file is known to have. The in-memory tail has the remaining bytes.
+    /// The number of bytes that are known to have been written to the segment file. The rest of the segment is buffered
+    /// in memory.
     var writtenSize: Int { buffered?.tail.start ?? size }
 
     /// True if the batches that the segment buffers in memory (its tail) must be flushed at once. That is the case if
@@ -47,21 +48,22 @@ extension Segment {
         return true
     }
 
-    /// Returns a snapshot of the in-memory tail for a flush request, or nil if the segment has no tail.
+    /// Returns a snapshot of the batches that are buffered in memory, so that a flush can write them to the segment
+    /// file. Returns nil if no batches are buffered.
     func tailForFlush() -> SegmentSnapshot? {
         buffered?.requestedEnd = size
         return buffered?.snapshot
     }
 
-    /// Writes the whole in-memory tail on the calling thread. If this method throws, the tail stays. Blocks on disk
-    /// I/O.
+    /// Writes all batches that the segment buffers in memory to the segment file. If the write fails, the batches stay
+    /// in memory. Blocks the calling thread on disk I/O.
     func writeTail() throws(LogError) {
         guard let buffered else { return }
         try onDisk { () throws(FileError) in try buffered.writer.write(buffered.tail) }
         self.buffered = nil
     }
 
-    /// Frees the part of the in-memory tail that a flush has written.
+    /// Frees the memory of the buffered batches that have already been written to the segment file.
     func trimTail() {
         guard let buffered else { return }
         let cost = buffered.tail.cost
@@ -74,7 +76,7 @@ extension Segment {
     /// deleted or replaced log is closed.
     func discardTail() { buffered.take()?.writer.cancel() }
 
-    /// Returns the bytes in `range` from the file, the in-memory tail or both.
+    /// Returns the segment's bytes in `range`, including any bytes that are still only buffered in memory.
     func bytes(in range: Range<Int>) throws(LogError) -> SharedBytes {
         if let buffered, range.lowerBound >= buffered.tail.start {
             return SharedBytes(joining: buffered.tail.pieces(in: range))

@@ -22,7 +22,8 @@ final class Segment {
     let directory: String
     let fileSystem: any FileSystem
 
-    /// The size in bytes of the valid batches in the file and the in-memory tail.
+    /// The total size in bytes of the segment's valid batches, including the batches that are still only buffered in
+    /// memory.
     var size = 0
     /// The size of the segment file when this process loaded the log. The bytes up to this size must be verified
     /// against their checksums even if they are in the page cache. Another program may have changed these bytes, or may
@@ -51,16 +52,18 @@ final class Segment {
     /// The summary of the segment's batches that is stored in the log's manifest file. The summary divides the segment
     /// into runs of consecutive batches, and describes each run with one `LogSpan`.
     var spans: SegmentSpans
-    /// The start positions of the spans (`LogSpan`, a sequence of adjacent batches) that have already been verified.
+    /// The runs of batches (`LogSpan`) that have passed their integrity check and need no second check. Each run is
+    /// identified by its start position in the segment file.
     ///
-    /// The log's manifest file stores a hash for each span that has offset gaps. When such a span is read, it is
-    /// verified by hashing its batches and comparing the result with the stored hash.
+    /// The check happens when a run with offset gaps is first read. It hashes the batches' base offsets and leader
+    /// epochs, and compares the result with the hash in the log's manifest file.
     var verifiedSpans: Set<Int> = []
     /// The corrupt ranges that recovery has found and kept, in ascending order.
     var damage: [SegmentDamage] = []
     var recents = RecentBatchPositions()
     var hints = ReadPositionCache()
-    /// The batches that are in memory, or nil if the file has all batches.
+    /// The newest batches of this segment, which are buffered in memory until they are written to the segment file. Nil
+    /// if all batches have been written.
     var buffered: BufferedTail?
 
     /// Whether the segment's `.log` file has been created.
@@ -170,8 +173,10 @@ final class Segment {
         let file = try fileWithoutTail()
         if hasPartialWrite { try removePartialWrite(file) }
         let isBuffered = budget.map { buffer(bytes, for: file, in: $0) } == true
-        // Preallocate disk blocks to make later syncs faster. Preallocation can block, so skip it if the batches are
-        // only buffered in memory, unless the topic config `preallocate` is true.
+        // Preallocate disk blocks to make later syncs faster.
+        //
+        // If this append only buffers its batches in memory, preallocation would add blocking disk I/O to the append.
+        // In that case, preallocate only if the topic config `preallocate` is true.
         if settings.reservesAhead, !isBuffered || settings.preallocates {
             reserve(file, upTo: size + bytes.count, settings)
         }

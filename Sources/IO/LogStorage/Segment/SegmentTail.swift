@@ -59,7 +59,8 @@ struct SegmentTail: Sendable {
     func pieces(in range: Range<Int>) -> [SharedBytes] {
         var found: [SharedBytes] = []
         guard !range.isEmpty else { return found }
-        // Fast path: the journal and the followers usually request exactly the bytes of the most recent append.
+        // Fast path: most reads request exactly the bytes of the most recent append, to send them to a follower or to
+        // copy them to the write-ahead journal.
         if range.upperBound == end, let last = pieces.last, last.bytes.count == range.count {
             return [last.bytes]
         }

@@ -15,8 +15,9 @@ public final class TailBudget: Sendable {
     public let limit: Int
     private let path: String
     private let fileSystem: any FileSystem
-    /// A callback that runs just before this budget frees its reserved disk space. The space is meant for the batches
-    /// that the logs still hold in memory, so the callback should stop other writes from taking it.
+    /// A callback that runs just before `TailBudget` frees the disk space that it has reserved. The logs need that
+    /// space to write their in-memory batches to the segment files. The callback should therefore stop other writes,
+    /// which could use up the space.
     private let releasing: @Sendable () -> Void
     private let used = Atomic(0)
     private let isAllocated = Atomic(false)

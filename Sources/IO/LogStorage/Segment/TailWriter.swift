@@ -2,12 +2,14 @@ internal import Bytes
 internal import Ports
 internal import Synchronization
 
-/// The writer that appends a segment's in-memory batches (its tail) to the segment's file. Both the log's event loop
-/// and background flushes call this writer. A lock allows only one write at a time, and is never held during a sync.
+/// Appends a segment's in-memory batches to the segment's file. Both the log's event loop and background flushes use
+/// this writer. A lock serializes the writes, and is never held during a sync.
 ///
-/// The event loop can also change the file directly. A delayed flush must not overwrite such a change. Before the
-/// change, the event loop therefore either writes all in-memory batches or cancels the writer, so that the flush has
-/// nothing left to write.
+/// The event loop sometimes changes the file directly, and a pending background flush must not overwrite such a change.
+/// Before the change, the event loop must therefore do one of the following:
+///
+/// - Write all in-memory batches, so that the pending flush has nothing left to write.
+/// - Cancel this writer, so that the pending flush skips its write.
 final class TailWriter: Sendable {
     let file: any File
     let budget: TailBudget
@@ -49,8 +51,8 @@ final class TailWriter: Sendable {
     func cancel() { isCancelled.withLock { $0 = true } }
 }
 
-/// An immutable view of a segment that consists of the segment's file and its in-memory tail. Any thread can read the
-/// view.
+/// An immutable view of a segment. The view combines the segment file with the newest batches, which are buffered in
+/// memory (`tail`). Any thread can read the view.
 final class SegmentSnapshot: File {
     let tail: SegmentTail
     let writer: TailWriter
@@ -62,8 +64,7 @@ final class SegmentSnapshot: File {
 
     var path: String { writer.file.path }
 
-    /// True if all bytes of this `SegmentSnapshot`, including its in-memory tail, have been written to the segment
-    /// file.
+    /// True if all in-memory batches in `tail` have also been written to the segment file.
     var isWritten: Bool { writer.writtenEnd >= tail.end }
 
     func size() -> Int64 { Int64(tail.end) }

@@ -63,8 +63,8 @@ public struct SetAsideReader {
         do throws(RecordBatchError) {
             return try RecordBatchView(bytes)
         } catch {
-            // The batch is still invalid after the flipped bit was corrected. The caller counts the batch's bytes as
-            // corrupt.
+            // `BatchHeaderRepair` has corrected a suspected bit flip in the header, but the batch is still invalid.
+            // Return nil, so that the caller counts the batch's bytes as corrupt.
             return nil
         }
     }

@@ -28,15 +28,14 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the log at `source` into the set-aside store if that log was left behind by a rebuild. The set-aside store
-    /// keeps removed data for an operator.
+    /// Moves the log at `source` into this store if an interrupted rebuild has left that log behind. This store keeps
+    /// removed data for an operator.
     ///
-    /// A rebuild replaces a replica's log with a new copy from the leader. If the process stops during or just after
+    /// A rebuild replaces a replica's log with a fresh copy from the leader. If the process stops during or just after
     /// the replacement, the old log stays on disk in a directory that is marked as deleted.
     ///
-    /// The name of that directory contains the ID of the new log. This method searches all log directories for the log
-    /// with that ID. The new log's manifest file shows whether a rebuild created the new log, rather than a move
-    /// between log directories.
+    /// To recognize this case, the method searches all log directories for the log that replaced `source`. The manifest
+    /// file of the replacement records whether a rebuild created it.
     ///
     /// - Returns: The store's new entry, or nil if the log at `source` was deleted for another reason.
     public func moveInIfRebuilt(
@@ -93,9 +92,9 @@ extension SetAsideStore {
         } catch {
             entry.topicID = nil
         }
-        // If the log has no topic ID, report its records as only "possibly committed". The first sync of a log stores
-        // the topic ID, so a log without a topic ID has never been synced. Records that were never synced can be
-        // committed only in a topic that acknowledges writes without waiting for a sync.
+        // A log's first sync stores its topic ID, so a log without a topic ID has never been synced. Its records can be
+        // committed only if the topic acknowledges writes without waiting for a sync. Therefore report the records as
+        // "possibly committed" instead of "committed".
         if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }

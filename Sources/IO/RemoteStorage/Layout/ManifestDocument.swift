@@ -97,8 +97,8 @@ struct ManifestDocument: Hashable, Sendable {
     /// The byte range of each index in the `.indexes` object. Only the transaction index can be absent.
     let indexes: [RemoteIndexKind: Range<Int>]
     let encryption: Encryption?
-    /// The first offset and the summary of the segment. Only decoding sets these two properties. Each property is nil
-    /// if the decoded manifest lacks the corresponding field.
+    /// The segment's first offset and its summary, as read from a stored manifest. Each property is nil if that
+    /// manifest lacks the field. Both properties are nil in a document that was created for writing.
     var startOffset: Offset?
     var summary: SegmentSummary?
 

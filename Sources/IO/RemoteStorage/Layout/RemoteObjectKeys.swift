@@ -62,8 +62,8 @@ public struct RemoteObjectKeys: Sendable {
         "\(prefix)\(name.path).\(Self.deletionMarkSuffix)"
     }
 
-    /// Returns the name of the segment that the object with this key marks as deleted. Returns nil if the object is not
-    /// a deletion mark.
+    /// Extracts the segment name from the key of a deletion mark. A deletion mark is an empty object that marks a
+    /// segment as deleted. Returns nil for any other key.
     public func parseDeletionMark(_ key: String) -> RemoteSegmentName? {
         guard key.hasSuffix("." + Self.deletionMarkSuffix) else { return nil }
         return parse(key.dropLast(Self.deletionMarkSuffix.count) + RemoteObjectKind.log.rawValue)?

@@ -76,16 +76,19 @@ package struct PartitionCopy {
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
     static let inputProducersMax = 10_000
-    /// The maximum number of entries in `lagSamples`. Each entry is a high watermark of the source partition and the
-    /// time at which the mirror saw it. The mirror adds at most one entry per `lagSampleInterval`, and adds none while
-    /// the list is full. Missing entries can only make the reported lag too high.
+    /// The maximum number of entries in `lagSamples`, from which the mirror computes its lag. Each entry is a high
+    /// watermark of the source partition with a timestamp.
+    ///
+    /// While the list is full, the mirror adds no entries. The reported lag can then be too high, but never too low.
     private static let lagSamplesMax = 600
     private static let lagSampleInterval = Duration.seconds(1)
-    /// The longest time that the mirror can lag behind the source cluster and still assume that it has missed no
-    /// tombstones. After a longer lag, an offset gap in the source log makes the mirror check for missed tombstones. A
-    /// shorter `delete.retention.ms` replaces this limit.
+    /// The lag at which the mirror starts to check for missed tombstones.
     ///
-    /// The mirror does not rely on `delete.retention.ms` alone, because someone could lower that config temporarily
+    /// The source cluster's compaction can remove a tombstone before a lagging mirror has copied it. The mirror checks
+    /// for this case if it finds an offset gap while its lag is at least this value or `delete.retention.ms`, whichever
+    /// is shorter.
+    ///
+    /// `delete.retention.ms` alone would not be a safe limit, because someone could lower that config temporarily
     /// without the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
@@ -108,14 +111,15 @@ package struct PartitionCopy {
     package private(set) var maxProducerID: ProducerID
     /// The topics for which each transactional producer has committed group offsets in this log.
     package private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
-    /// An offset at or after the end of the last data batch. Any batch beyond this offset is a transaction marker.
+    /// An upper bound on the end offset of the copied data batches. Beyond this offset, the mirror has copied only
+    /// transaction markers.
     package private(set) var dataEnd: Offset
-    /// The pending `TombstoneCheck`, or nil if no check is needed. The caller fetches and compares the records for the
-    /// check, and then calls `concludeCheck()`.
+    /// The pending check for missed tombstones, or nil if no check is needed. The caller runs the check by fetching and
+    /// comparing records, and then calls `concludeCheck()`.
     ///
-    /// While the mirror lags behind, compaction in the source cluster can remove a tombstone that the mirror has not
-    /// copied yet. So if a lagging mirror finds offset gaps, it checks that no tombstone was missed. Until the check
-    /// passes, the mirror does not advance the offset at which a failover would end this log.
+    /// A check is needed if a lagging mirror finds offset gaps in the source log. Compaction may then have removed a
+    /// tombstone before the mirror could copy it. Until the check passes, the mirror does not advance the offset up to
+    /// which a failover would keep this log's records.
     package var check: TombstoneCheck?
     /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
     /// source cluster's log start offset.
@@ -127,28 +131,33 @@ package struct PartitionCopy {
     /// Fetch response that reported the high watermark. Once the mirror has copied all records below an entry's
     /// `offset`, it sets `caughtUpTime` to that entry's `time`.
     private var lagSamples: [(offset: Offset, time: Timestamp)] = []
-    /// The mirror's position in the source partition just before it skipped a range of offsets. The mirror skips
-    /// offsets if the source cluster has deleted their records before they were copied. The value is reset to nil when
-    /// the mirror fills the resulting gap in the local log.
+    /// The position at which the mirror began to skip offsets of the source partition, or nil if no skip is in
+    /// progress.
+    ///
+    /// The mirror skips offsets if the source cluster has deleted their records before they were copied. The skip ends
+    /// when the mirror creates placeholder batches that advance the local log past these offsets.
     private var beforeSkip: LogProgress?
 
-    /// Creates the state machine that continues to copy a partition from the end of the local log.
+    /// Creates the state machine that mirrors a partition. Copying resumes at `end`, the end of the local log.
     ///
     /// - Parameters:
-    ///   - caughtUpTime: A time at which the source cluster had no record beyond `end`.
-    ///   - seed: A random number from which `generation` starts, so that different instances have different values of
-    ///     `generation`.
+    ///   - caughtUpTime: A time at which the local log was up to date: the source cluster then had no record beyond
+    ///     `end`.
+    ///   - seed: A random number that initializes the `generation` counter, so that the counters of different instances
+    ///     do not collide.
     package init(
         _ partition: TopicPartition, from end: LocalEnd, caughtUpTime: Timestamp, seed: UInt64
     ) {
-        // Ignore the last batch if it has no records and no producer ID. The source cluster does not have such a batch.
-        // The mirror has appended it to advance the local log past offsets whose records were deleted.
+        // Ignore the last batch if it has no records and no producer ID. Such a batch is a placeholder that does not
+        // exist in the source cluster. The mirror writes a placeholder to advance the local log past records that the
+        // source has deleted.
         let last = end.lastBatch.flatMap { $0.recordCount > 0 || $0.hasProducerID ? $0 : nil }
         let progress = LogProgress(
             position: end.offset, lastEpoch: last?.partitionLeaderEpoch ?? .none,
             openTransactions: end.openTransactions)
-        // A local batch without all its records can be an empty batch that the mirror has written itself. The source
-        // never had such a batch, so a comparison with the source would fail.
+        // `LogTracker` detects diverged logs by comparing `lastBatch` with the same batch in the source cluster. The
+        // mirror also writes empty placeholder batches, which do not exist in the source and would fail that
+        // comparison. To exclude placeholders, pass the batch only if it has a record for each of its offsets.
         tracker = LogTracker(
             partition, progress: progress, lastBatch: last?.hasAllRecords == true ? last : nil)
         (self.partition, self.caughtUpTime) = (partition, caughtUpTime)
@@ -162,12 +171,14 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A counter that increases whenever the high watermarks that the mirror has read from the source partition become
-    /// unusable, for example after a compaction of the source log. The mirror computes the partition's failover offset
-    /// (the offset at which a failover would truncate the log) only from high watermarks that it has read since the
-    /// last increase.
+    /// A counter with which the mirror detects that its saved high watermarks of the source partition are no longer
+    /// valid.
     ///
-    /// The value is nil while no high watermark is usable, which is the case in these situations:
+    /// The mirror uses these high watermarks to compute where a failover would truncate the log. Some events, such as a
+    /// compaction of the source log, invalidate the saved values and increase this counter. The mirror then uses only
+    /// high watermarks that it has read after the increase.
+    ///
+    /// The value is nil in these situations, in which no high watermark is usable:
     ///
     /// - The last copied batch has not been compared with the source log yet.
     /// - Copying has failed.
@@ -195,8 +206,8 @@ package struct PartitionCopy {
     /// Processes the transactions and offset commits that `tracker` has found in the copied batches:
     ///
     /// - Moves the committed and aborted transactions to `endedTransactions`.
-    /// - Adds to `inputTopics` the topics that each producer consumes, according to its transactional offset commits.
-    /// - Makes `tracker` update its consumer group offsets with the offset commits that it has buffered.
+    /// - If a transaction commits consumer offsets, records the topics of these offsets in `inputTopics`.
+    /// - Applies the buffered offset commits to the consumer group offsets in `tracker`.
     private mutating func collectEndedTransactions() {
         for transaction in tracker.transactions {
             if transaction.markerOffset != nil { endedTransactions.append(transaction) }
@@ -222,7 +233,8 @@ package struct PartitionCopy {
     /// broker may have restarted.
     package mutating func requireComparison() { tracker.confirmedEpoch = nil }
 
-    /// Returns true if the source cluster's leader in `leaderEpoch` is known to have the last copied batch.
+    /// Returns true if the mirror has verified that the source partition's leader still has the last copied batch. Only
+    /// a verification during `leaderEpoch` counts.
     package func isConfirmed(in leaderEpoch: LeaderEpoch) -> Bool {
         tracker.confirmedEpoch == leaderEpoch
     }
@@ -322,9 +334,9 @@ package struct PartitionCopy {
 
     /// Handles an offset gap that compaction has left in the source cluster's log.
     ///
-    /// Compaction can remove tombstones and transaction markers that are older than `delete.retention.ms`, so a lagging
-    /// mirror can miss them. This method starts a check for missed tombstones if the mirror has been lagging for at
-    /// least `delete.retention.ms` or `trustedLagMax`, whichever is shorter. An empty local log needs no check.
+    /// Compaction removes tombstones after `delete.retention.ms`. If the mirror lags, the gap may therefore have
+    /// contained a tombstone that the mirror never copied. This method starts a check for such tombstones if the lag
+    /// has reached either `delete.retention.ms` or `trustedLagMax`. An empty local log needs no check.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
         let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
@@ -333,13 +345,15 @@ package struct PartitionCopy {
     }
 
     /// Sets `failure` if the source cluster's compaction has removed a transaction marker before the mirror copied it.
-    /// That has happened if the mirror has reached the source's high watermark, and the local log still has an open
-    /// transaction that began below the source's last stable offset.
+    ///
+    /// A transaction that began below the source's last stable offset has ended. Once the mirror has reached the
+    /// source's high watermark, it should have copied that transaction's marker. If the transaction is still open in
+    /// the local log, the marker was removed.
     private mutating func checkMarkers(with response: Response) {
         let stable = response.lastStableOffset
-        // A transaction that began below the last stable offset has normally ended. However, if an open transaction
-        // began below the log start offset, Kafka reports the log start offset as the last stable offset. Do not report
-        // a missing marker if these two offsets are equal, because the transaction may still be open.
+        // Skip the check unless the last stable offset is above the log start offset. Kafka never reports a last stable
+        // offset below the log start offset, even if an open transaction began there. If the two offsets are equal, a
+        // transaction without a marker may therefore simply still be open.
         guard position >= response.highWatermark, stable > response.logStartOffset,
             let transaction = tracker.progress.openTransactions.first(where: {
                 $0.offsets.lowerBound < stable
@@ -386,11 +400,10 @@ package struct PartitionCopy {
                 offset: old.position + Int64(index), leaderEpoch: epoch)
         }
         let end = old.position + Int64(filler.count)
-        // `filler` has an abort marker for each open transaction. These markers occupy the offsets from the end of the
-        // local log up to, but not including, `end`. Check that they fit before the source's remaining records.
-        //
-        // The remaining records normally begin at the source's log start offset (`start`). But the first fetched batch
-        // can begin before `start`. In that case, the markers must fit before that batch.
+        // Check that there are enough free offsets for the abort markers in `filler`. The markers are appended to the
+        // local log, and `end` is the offset after the last marker. `end` must not exceed either of these offsets:
+        // - The source's log start offset (`start`).
+        // - The base offset of the first fetched batch, which can be lower than `start`.
         let limit =
             batches.isEmpty
             ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))

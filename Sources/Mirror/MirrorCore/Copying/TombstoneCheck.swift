@@ -19,22 +19,22 @@ package struct TombstoneCheck {
 
     /// The offset from which the next fetch must read the source cluster's log.
     package private(set) var position = Offset.zero
-    /// The offset below which the check examines the local records. A missed tombstone can affect only records below
-    /// this offset.
+    /// The end offset (exclusive) of the local records to check. If the mirror has failed to copy a tombstone, that
+    /// tombstone can delete only records below this offset.
     private let checkedEnd: Offset
-    /// The maximum number of entries in `removed`. If `removed` is full, a further pass over the log checks the
-    /// remaining records.
+    /// The maximum number of records that the check tracks in memory (in `removed`). If the check reaches this limit,
+    /// it examines the remaining records in another pass over the log.
     private let keysMax: Int
-    /// The records that the local log still has, but that compaction has removed from the source cluster's log. A
-    /// record leaves this collection when the check finds a later local record with the same key.
+    /// The local records that compaction has removed from the source cluster's log. If the local log has a newer record
+    /// with the same key, that newer record explains the removal. The check then drops the older record from this
+    /// collection.
     private var removed = LatestValues()
     /// The end offset of the records that the current pass over the log checks.
     private var passEnd: Offset
-    /// The offset at which this check stops searching for a newer record with the same key.
+    /// The offset at which this check stops searching the local log. The value is the source cluster's high watermark.
     ///
-    /// The source cluster's compaction removes a record when a newer record has the same key. For each removed record,
-    /// this check searches for the newer record. The newer record must lie below the source cluster's high watermark,
-    /// so that high watermark is the end of the search.
+    /// If the source cluster's compaction has removed a record, a newer record with the same key should exist. This
+    /// check searches for that newer record, which can be anywhere below the high watermark.
     private var searchEnd = Offset.zero
     /// The offset of a local record that the source cluster seems to have deleted, although the local log has no
     /// tombstone for the record's key. The mirror may have missed that tombstone. The check reads the log once more to
@@ -53,8 +53,8 @@ package struct TombstoneCheck {
         searchEnd = max(searchEnd, highWatermark)
     }
 
-    /// Makes the tombstone check skip the records below the log start offset `start`. These records need no check,
-    /// because the mirror also deletes them from the local log.
+    /// Advances the check for missed tombstones to the log start offset `start`. The mirror deletes the earlier records
+    /// from the local log anyway, so a missed tombstone for these records does not matter.
     package mutating func skip(to start: Offset) {
         if start > position { (position, removed) = (start, LatestValues()) }
     }
@@ -117,9 +117,12 @@ package struct TombstoneCheck {
         let first = removed.firstRetainedOffset
         if let first, first == suspect { return .missed(first) }
         guard first != nil || passEnd < checkedEnd else { return .passed }
-        // Start another pass over the log. If the previous pass found a record that seems to lack its tombstone, the
-        // new pass checks that record again. The first finding can be a false alarm: the pass reads the record, local
-        // compaction removes both the record and its tombstone, and the pass then finds no tombstone.
+        // Start another pass over the log. If the previous pass reported a missing tombstone, the new pass must confirm
+        // that result. A single pass can raise a false alarm as follows:
+        //
+        // 1. The pass reads a record.
+        // 2. Local compaction removes both the record and its tombstone.
+        // 3. The pass continues, and finds no tombstone for the record.
         (position, suspect) = (first ?? passEnd, first)
         (removed, passEnd) = (LatestValues(), checkedEnd)
         return .pending

@@ -12,12 +12,12 @@ package struct CopyProgress {
     /// would delay the choice for all other partitions.
     package static let lagMax = Duration.seconds(2)
 
-    /// A counter that shows whether the high watermarks that the mirror has read from the source partition are still
-    /// valid. The mirror needs these high watermarks to choose the offset to which a failover would truncate the copy.
+    /// A version number for the high watermarks that the mirror has read from the source partition. The number
+    /// increases whenever the previously read high watermarks become unusable, for example after a compaction of the
+    /// source log.
     ///
-    /// The counter increases when the high watermarks become invalid, for example after a compaction of the source log.
-    /// It is nil while no high watermark is usable, for example because copying has failed (see
-    /// `PartitionCopy.generation`).
+    /// The value is nil while the mirror cannot use any high watermark of the partition, for example because copying
+    /// has failed (see `PartitionCopy.generation`).
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.
@@ -28,12 +28,12 @@ package struct CopyProgress {
     let isLagging: Bool
     /// The transactional producers that have written to the copied part of the log.
     let producers: Set<ProducerID>
-    /// The topics for which each transactional producer has committed group offsets, if this partition belongs to
-    /// `__consumer_offsets`.
+    /// Maps each transactional producer to the topics whose consumer offsets it has committed. The dictionary is filled
+    /// only for partitions of `__consumer_offsets`.
     private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
 
-    /// Creates a `CopyProgress` that describes how far the mirror has read a partition of the source cluster's
-    /// `__consumer_offsets`. The mirror's coordinator reads that topic, but does not copy its records to a local log.
+    /// Creates the progress for one partition of the source cluster's `__consumer_offsets`. The mirror only reads that
+    /// topic and does not write it to a local log, so the progress is the mirror's read position.
     package init(_ copy: PartitionCopy, now: Timestamp) {
         (generation, position, committedEnd) = (copy.generation, copy.position, copy.position)
         (maxProducerID, transactions, dataEnd) = (

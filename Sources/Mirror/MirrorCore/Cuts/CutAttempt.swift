@@ -8,8 +8,8 @@ package import Model
 /// 2. Read the source's high watermarks several times, and store the result of each read.
 /// 3. Wait until the mirror has copied the records up to the stored high watermarks, and then compute the cut.
 package struct CutAttempt {
-    /// The source cluster's consumer group offsets. The mirror reads them before it reads any high watermark for this
-    /// attempt.
+    /// The source cluster's consumer group offsets. Each time the mirror takes a snapshot of the source's offsets, it
+    /// reads the group offsets first and the high watermarks afterwards.
     package enum GroupOffsets {
         /// The group offsets that were read from each partition of `__consumer_offsets`. `isComplete` is false if the
         /// mirror has not caught up with one of these partitions yet, or if the fetches from a partition keep failing.
@@ -20,45 +20,49 @@ package struct CutAttempt {
     }
 
     struct HighWatermarkReading {
-        /// The producers for which the source cluster's transaction coordinators had no commit or abort markers left to
-        /// write (see `ConsistentCut`).
+        /// The producers that had no commit or abort marker waiting to be written, according to the source cluster's
+        /// transaction coordinators (see `ConsistentCut`).
         ///
-        /// The order of the requests matters. The mirror must first finish its previous read of the high watermarks,
-        /// then query the coordinators for this set, and only then request the values in `highWatermarks`.
+        /// The mirror must request this set between two reads of the high watermarks: after the previous read has
+        /// finished, and before the read for `highWatermarks` starts.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
 
-    /// The time at which this attempt started. The attempt reads the source cluster's high watermarks only after this
-    /// time.
+    /// The time at which the mirror created this `CutAttempt`. All high watermarks in `readings` were read from the
+    /// source cluster after this time.
     let time: Timestamp
-    /// All partitions that the source cluster had during this attempt, including the partitions that the mirror could
-    /// not read.
+    /// All partitions that the source cluster had while the mirror was reading the high watermarks for this
+    /// `CutAttempt`. The set includes the partitions that the mirror could not read.
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The state of each partition at the start of this attempt. If a partition has no entry, the attempt cannot
-    /// compute the partition's failover offset (the offset at which a failover would end the log).
+    /// The mirroring progress of each partition at the start of this `CutAttempt`.
     ///
-    /// - `generation` is the value of `PartitionCopy.generation`. If that counter changes later, for example after a
-    ///   compaction of the source log, the attempt's high watermarks for the partition are invalid.
     /// - `position` is the offset up to which the mirror had copied the partition.
+    /// - `generation` is the counter `PartitionCopy.generation`. If that counter changes later, for example after a
+    ///   compaction of the source log, the partition's high watermarks in `readings` are invalid.
+    ///
+    /// A partition needs an entry here. Otherwise, this `CutAttempt` cannot compute where a failover would end the
+    /// partition's log.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var readings: [HighWatermarkReading] = []
-    /// The sequence number of this `CutAttempt`. `CutHistory` numbers the attempts in ascending order.
+    /// The sequence number that `CutHistory` has assigned to this `CutAttempt`. A newer `CutAttempt` has a higher
+    /// number.
     var number = 0
-    /// True if the failover offsets that this `CutAttempt` computes depend on an assumption about the network delay to
-    /// the source cluster. Failover offsets are the offsets at which a failover would end the logs.
+    /// True if the result of this `CutAttempt` relies on an assumed minimum network delay to the source cluster.
     ///
-    /// The mirror must know in which order the source brokers executed its requests for the high watermarks. If the
-    /// requests overlap in time, the mirror infers the order from their send and receive times. This inference assumes
-    /// that no round trip is much faster than the recently measured round trips (see `PipelinedReadings`).
+    /// A `CutAttempt` computes where a failover would truncate the mirrored logs. It uses several requests for the
+    /// source cluster's high watermarks, and needs the order in which the brokers executed them. If the requests
+    /// overlap in time, the mirror infers that order from the send and receive times. The inference assumes that no
+    /// round trip is much faster than the recently measured round trips (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source cluster's high watermarks that the mirror read just before an earlier metadata check. A metadata
-    /// check verifies that all source brokers report the same partitions and leaders.
+    /// The source cluster's high watermarks from just before the last metadata check. In that check, the mirror
+    /// verifies that all source brokers report the same partitions and leaders.
     ///
-    /// The value is nil if this `CutAttempt` cannot rely on an earlier check, and needs its own check. The value is
-    /// also nil after the attempt has run its own check.
+    /// The mirror must repeat the check if a transaction may have been open since then. To detect new writes, the
+    /// mirror compares these high watermarks with the current high watermarks. The value is nil if this `CutAttempt`
+    /// does not rely on an earlier check.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -80,13 +84,13 @@ package struct CutAttempt {
     package var partitions: [TopicPartition] { copies.keys.sorted() }
     package var readingCount: Int { readings.count }
 
-    /// Records one response with the source cluster's high watermarks. The mirror uses these responses to compute the
-    /// offset at which a failover would end each log. If a partition's high watermark is missing or has decreased, this
-    /// `CutAttempt` leaves the partition out of that computation.
+    /// Records the result of one poll of the source cluster's high watermarks. The mirror uses these results to compute
+    /// where a failover would truncate each log. A partition is excluded from the computation if its high watermark is
+    /// missing or has decreased.
     ///
-    /// - Parameter producersWithoutPendingMarkers: The producers for which the source's transaction coordinators had no
-    ///   commit or abort markers left to write. The caller must have queried the coordinators between the previous high
-    ///   watermark request and the current request.
+    /// - Parameter producersWithoutPendingMarkers: The producers whose commit and abort markers have all been written,
+    ///   according to the source's transaction coordinators. The caller must have obtained this set after the previous
+    ///   poll and before this poll.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], producersWithoutPendingMarkers: Set<ProducerID>
     ) {
@@ -100,15 +104,15 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must query all source brokers to check whether its cached list of partitions and
-    /// leaders is still correct. With an outdated list, the mirror could miss a transaction's writes to a new
-    /// partition. The mirror performs this check after it has read the high watermarks.
+    /// Returns true if the mirror must verify its cached list of the source cluster's partitions and leaders. With an
+    /// outdated list, the mirror could miss a transaction's writes to a new partition.
     ///
-    /// The check is needed in these cases:
-    /// - The list has not been checked yet, or the last check is no longer valid.
-    /// - A transaction might have been open since the last check.
-    /// - The mirror has not copied all records of some partition, and the remaining records might belong to a
-    ///   transaction.
+    /// To verify the list, the mirror queries all source brokers after it has read their high watermarks. This is
+    /// needed in each of these cases:
+    ///
+    /// - The list has never been verified, or the last verification is no longer valid.
+    /// - A transaction may have been open at some time since the last verification.
+    /// - The mirror lags behind in a partition. The records that are not copied yet may belong to a transaction.
     package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
         confirmedHighWatermarks == nil
             || progress.contains {
@@ -117,12 +121,12 @@ package struct CutAttempt {
             }
     }
 
-    /// Returns true if `partition` may have had an open transaction since the mirror last verified its cached metadata
-    /// with the source brokers.
+    /// Returns true if `partition` may have had an open transaction since the last metadata check. In that check, the
+    /// mirror compares its cached partitions and leaders with the metadata of the source brokers.
     ///
-    /// If the result is true, the mirror must verify the metadata again. The same transaction may also have written to
-    /// another partition that is new or has a new leader. With outdated metadata, the mirror would not read the other
-    /// partition's current high watermark, and could miss those writes.
+    /// If the result is true, the mirror must repeat the check. The transaction may also have written to a second
+    /// partition that is new or has a new leader. With outdated metadata, the mirror could miss the transaction's
+    /// writes to that second partition.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -152,23 +156,22 @@ package struct CutAttempt {
         }
     }
 
-    /// The progress of copying one partition from the source cluster. This `CutAttempt` needs the partition to be
-    /// copied up to the source's high watermark. Only then can the attempt choose the offset at which a failover would
-    /// truncate the partition's log.
+    /// Whether the mirror has copied a partition up to the source cluster's high watermark. The mirror must reach that
+    /// high watermark before it can choose the offset at which a failover would truncate the partition's log.
     enum Status {
-        /// The destination cluster has copied and committed all records below the source partition's high watermark, as
-        /// this `CutAttempt` last read it.
+        /// The mirror has caught up. The destination cluster has copied and committed all records below the most
+        /// recently read high watermark of the source partition.
         case reached
         case behind
-        /// This `CutAttempt` cannot choose a failover offset for the partition. Typical reasons are:
+        /// This `CutAttempt` has no usable high watermark for the source partition. It therefore cannot choose the
+        /// offset at which a failover would truncate the local log. Typical reasons are:
         ///
         /// - The mirror could not read the source partition.
-        /// - When the attempt began, the mirror had not yet compared the local log with the source cluster's log.
-        /// - During the attempt, the mirror found a gap in the source partition's offsets.
-        /// - During the attempt, a new leader of the local partition took over the copying.
-        /// - The partition may have had an open transaction, so the mirror must first verify its cached metadata of the
-        ///   source cluster. With outdated metadata, the mirror could miss the transaction's writes to other partitions
-        ///   (see `hasUnconfirmedTransactions`).
+        /// - When the `CutAttempt` began, the mirror had not yet compared the local log with the source's log.
+        /// - The mirror has since found a gap in the source partition's offsets.
+        /// - The local partition's leader has changed.
+        /// - The mirror could miss part of a transaction, because its list of source partitions and leaders may be
+        ///   outdated (see `hasUnconfirmedTransactions`).
         case invalid
     }
 
@@ -180,12 +183,12 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if this attempt is still waiting for the mirror to copy `partition` up to the high watermark that
-    /// the attempt has read from the source cluster.
+    /// Returns true if the mirror is still copying `partition` up to its target offset. The target is the last source
+    /// high watermark that this `CutAttempt` has read.
     ///
-    /// The attempt stops waiting if `copy.generation` has changed. A change means that a failover can no longer use
-    /// that high watermark, for example because the source has compacted the log. After each reconnection,
-    /// `copy.generation` is briefly nil, which does not count as a change.
+    /// Returns false if the target has become invalid, for example because the source has compacted the log. Such an
+    /// event changes the counter `copy.generation`. The counter is also briefly nil after each reconnection, but the
+    /// target stays valid in that case.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

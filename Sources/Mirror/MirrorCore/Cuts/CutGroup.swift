@@ -54,8 +54,8 @@ struct CutGroup {
         return groups
     }
 
-    /// Returns the partitions of `topic` that belong to this group. Each element also has the offset at which a
-    /// failover would currently truncate the partition's log.
+    /// Returns the partitions of `topic` that belong to this `CutGroup`. For each partition, the result includes the
+    /// offset at which a failover would currently truncate the log.
     func partitions(of topic: MirroredTopic) -> [Member] {
         (partition.map { [$0] } ?? topic.partitionNames).map {
             Member(
@@ -73,11 +73,12 @@ struct CutGroup {
 }
 
 extension MirroredTopicState {
-    /// True while the mirror is copying the topic's existing records for the first time. Until that copy is complete,
-    /// the mirror has no consistent state of the topic that a failover could use.
+    /// True while the mirror is copying the topic's existing records for the first time. Until that copy is complete, a
+    /// failover cannot bring the topic to a consistent state.
     ///
-    /// The value is false for a topic that was created in the source cluster after the mirror's latest consistent
-    /// state. A failover can use that state, and treat the new topic as empty.
+    /// A newly created source topic needs no such copy. A failover reproduces the source cluster as it was at a recent
+    /// point in time. If the topic did not exist yet at that time, an empty copy is already consistent, and the value
+    /// is false.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

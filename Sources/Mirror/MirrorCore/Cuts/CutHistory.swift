@@ -3,26 +3,26 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The state machine that stores the data from which a mirror computes its failover offsets (decision 0501). These are
-/// the offsets, one for each partition, at which a failover can end the logs without splitting a transaction.
+/// A history of the source cluster's high watermarks (decision 0501).
 ///
-/// The mirror's coordinator periodically reads the source cluster's high watermarks, and appends them to this history
-/// as a `CutAttempt`. An attempt is kept until the mirror has copied the partitions up to its high watermarks. The
-/// coordinator computes the failover offsets with a `CutSelection`, stores them in the cluster metadata, and records
-/// them here.
+/// A failover truncates each mirrored log to a *failover offset*, which is chosen so that no transaction is split. The
+/// mirror computes these offsets from this history (see `CutSelection`), and stores them in the cluster metadata.
 ///
-/// The history exists only in memory. A new coordinator starts with an empty history, but the failover offsets in the
-/// cluster metadata remain valid.
+/// The mirror periodically appends a snapshot of the high watermarks (`CutAttempt`). The history keeps a snapshot until
+/// the mirror has copied the records below these high watermarks.
+///
+/// The history exists only in memory, so it starts empty when another broker begins to coordinate the mirror. The
+/// failover offsets in the cluster metadata remain valid.
 package struct CutHistory {
     /// Information about the latest computation of a partition's failover offset. A failover truncates the mirror's
     /// copy of the partition to that offset.
     struct Completion {
-        /// The sequence number of the `CutAttempt` that produced this partition's current failover offset. A
-        /// `CutAttempt` is one reading of the source cluster's high watermarks. The failover offset is the offset to
-        /// which a failover would truncate the log.
+        /// The number of the high watermark snapshot that the mirror last used for this partition.
         ///
-        /// The mirror computes the next failover offset only from newer attempts. An older attempt could lower the
-        /// offset, so that a failover would lose a transaction that it currently keeps.
+        /// The mirror regularly takes a numbered snapshot of the source cluster's high watermarks (`CutAttempt`). From
+        /// a snapshot, it computes the offset at which a failover would truncate the log. The next computation must use
+        /// a newer snapshot. An older snapshot could move that offset backward, and a failover would then lose more
+        /// transactions.
         let number: Int
         /// The time up to which a failover would preserve the source partition's data, or nil if that time is unknown.
         /// A failover may lose records that were written to the source cluster after this time.
@@ -33,17 +33,18 @@ package struct CutHistory {
     /// these requests for partitions that it has not copied completely.
     struct Description {
         var producers: Set<ProducerID>?
-        /// Indicates how recent `producers` is. The mirror numbers its snapshots of the source cluster's high
-        /// watermarks (`CutAttempt.number`). This value is the number of the last snapshot that the mirror took before
-        /// it received `producers`.
+        /// The sequence number of the mirror's latest high watermark snapshot (`CutAttempt.number`) at the time when
+        /// `producers` was received. The number shows which snapshots are older than `producers`.
         var attemptNumber = 0
         /// The time of the first failed request since the last successful request.
         var failingSince: Instant?
     }
 
-    /// The maximum number of snapshots that the mirror tries when it searches for offsets at which a failover would
-    /// split no transaction. A snapshot (`CutAttempt`) holds the source cluster's high watermarks. The search starts
-    /// with the newest snapshot, and stops at the first success.
+    /// The maximum number of snapshots (`CutAttempt`) that the mirror tries in one search.
+    ///
+    /// The mirror searches for offsets at which a failover can truncate the logs without splitting a transaction. Each
+    /// try starts from a snapshot of the source cluster's high watermarks. The mirror tries the newest snapshot first,
+    /// and stops at the first success.
     static let startsMax = 6
     /// Limits on the stored snapshots of the source cluster's offsets (`CutAttempt`). `attemptsMax` is the maximum
     /// number of snapshots. `entriesMax` is the maximum number of partition entries and consumer group offsets in all
@@ -54,7 +55,9 @@ package struct CutHistory {
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
-    /// The stored attempts to find consistent offsets for a failover, oldest first.
+    /// The stored snapshots of the source cluster's high watermarks and group offsets, oldest first. From such a
+    /// snapshot, the mirror tries to compute the offsets at which a failover can end the logs without splitting a
+    /// transaction.
     private(set) var attempts: [CutAttempt] = []
     private(set) var completions: [PartitionKey: Completion] = [:]
     private(set) var descriptions: [TopicPartition: Description] = [:]
@@ -63,12 +66,13 @@ package struct CutHistory {
 
     package var attemptCount: Int { attempts.count }
 
-    /// A warning for the operator that a failover could split a transaction, or nil.
+    /// A warning for the operator that a failover might keep only part of a transaction, or nil if no warning is
+    /// needed.
     ///
-    /// To find failover offsets that split no transaction, the mirror must know the order in which the source brokers
-    /// executed its requests. If the requests overlap in time, the mirror infers that order by assuming nearly equal
-    /// network delays to all brokers (see `PipelinedReadings`). The warning is present if any of the stored `attempts`
-    /// relies on this assumption.
+    /// To keep transactions whole, the mirror must determine the order in which the source brokers executed its
+    /// requests. For concurrent requests, the mirror assumes that the network delays to all brokers are nearly equal
+    /// (see `PipelinedReadings`). The warning applies if any high watermarks in this history were read under that
+    /// assumption.
     package var linkDelayWarning: String? {
         guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
         return
@@ -99,9 +103,11 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // `attempts` holds too many snapshots of the source cluster's high watermarks. Remove the snapshot whose
-            // two neighbors are closest in time. Always keep the newest `startsMax` snapshots, because the mirror can
-            // need several consecutive snapshots to find offsets at which a failover splits no transaction.
+            // `attempts` holds too many snapshots of the source cluster's high watermarks. Remove one snapshot, chosen
+            // so that the removal leaves the smallest time gap.
+            //
+            // Always keep the newest `startsMax` snapshots. The mirror may need several consecutive snapshots to
+            // compute where a failover can truncate the logs without splitting a transaction.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -111,9 +117,8 @@ package struct CutHistory {
 
     /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions.
     ///
-    /// The caller must first add a snapshot of the source's high watermarks with `append`, then send the
-    /// DescribeProducers requests, and then call this method. The order matters because this method records `producers`
-    /// as being newer than the last added snapshot.
+    /// This method assumes that `producers` is more recent than the stored high watermarks of the source cluster. The
+    /// caller must therefore store the high watermarks with `append` before it sends the DescribeProducers requests.
     ///
     /// - Parameter requested: The partitions in the requests. If a requested partition is missing from `producers`, the
     ///   request for that partition has failed.
@@ -132,23 +137,22 @@ package struct CutHistory {
         }
     }
 
-    /// Notes that `cut`, a set of offsets at which a failover would end the logs, is now stored in the cluster
-    /// metadata.
+    /// Records that `cut` is now stored in the cluster metadata. `cut` holds the offsets at which a failover would
+    /// truncate the mirrored logs.
     ///
-    /// The method remembers from which high watermarks of the source cluster these offsets were computed. The mirror
-    /// must never compute new offsets from older high watermarks.
+    /// The mirror computed these offsets from a snapshot of the source cluster's high watermarks. This method records
+    /// which snapshot was used, because later computations must never go back to an older snapshot.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
-        // The mirror uses DescribeProducers to find the transactional producers of a source partition that it has not
-        // copied completely. The mirror has now caught up in the partitions of `cut.dataEnds`, so discard their
-        // DescribeProducers results.
+        // Discard the DescribeProducers results for the partitions in `cut.dataEnds`. The mirror needs such a result
+        // only until it has caught up with the source partition, and it has now caught up with these partitions.
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
-    /// Records that `topics` did not change in the source cluster until `time`.
+    /// Records that `topics` have received no new records in the source cluster up to `time`.
     ///
-    /// The mirror has already stored the offsets at which a failover would end the logs of these topics. No records
-    /// have been added since, so this method marks the stored offsets as up to date as of `time`.
+    /// The mirror has computed earlier where a failover would truncate the logs of these topics. That result is still
+    /// current, so this method only advances its timestamp to `time`.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {
@@ -157,26 +161,26 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the request to store `cut` has failed. `cut` contains the offsets at which a failover would
-    /// truncate the logs.
+    /// Records that the request to store `cut` in the cluster metadata has failed. `cut` contains the failover offsets,
+    /// at which a failover would truncate the logs.
     ///
-    /// The controller may have stored `cut` despite the failure, and stored offsets must never move backwards. This
-    /// method therefore makes the mirror compute the next offsets only from source high watermarks that are newer than
-    /// the high watermarks used for `cut`.
+    /// Failover offsets must never decrease, and the controller may have stored `cut` despite the error. To be safe,
+    /// the mirror computes the next failover offsets only from a newer snapshot of the source cluster's high
+    /// watermarks.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
         }
     }
 
-    /// Returns the position of the oldest stored snapshot of `partition`, or nil if the partition has no snapshot.
+    /// Returns the lowest offset of a `__consumer_offsets` partition that the mirror still needs.
     ///
-    /// A snapshot contains the consumer group offsets that the mirror has read up to some position. The mirror may
-    /// later apply newer transactions to the snapshot, so it must remember the transactions that end after that
-    /// position.
+    /// The mirror keeps snapshots of the consumer group offsets. Each snapshot reflects the partition's log up to some
+    /// offset. To bring a snapshot up to date, the mirror applies the transactions that ended after that offset. These
+    /// transactions must therefore stay in memory.
     ///
-    /// - Parameter partition: A partition of the source cluster. Only partitions of `__consumer_offsets` have
-    ///   snapshots.
+    /// - Parameter partition: A partition of the source cluster.
+    /// - Returns: The offset at which the oldest snapshot ends, or nil if `partition` has no snapshot.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

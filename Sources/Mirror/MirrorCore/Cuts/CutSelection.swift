@@ -3,55 +3,61 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// Computes a mirror's next failover offsets, which are the offsets at which a failover would truncate the mirrored
-/// logs (decision 0501).
+/// Computes the offsets at which a failover would truncate the mirrored logs (decision 0501).
 ///
-/// The mirror regularly takes a snapshot of the source cluster's high watermarks (`CutAttempt`). This type computes the
-/// failover offsets from the newest snapshot whose records the mirror has completely copied.
+/// The mirror regularly takes a snapshot of the source cluster's high watermarks (`CutAttempt`). A snapshot becomes
+/// usable once the mirror has copied all records below these high watermarks. This type computes the offsets from the
+/// newest usable snapshot.
 ///
-/// Partitions that share transactions form a `CutGroup`. The computation runs separately for each group.
+/// The computation runs separately for each group of partitions that share transactions (`CutGroup`).
 package struct CutSelection {
-    /// The reason why the mirror cannot select new failover offsets for a set of partitions (`CutGroup`).
+    /// The reason why the mirror cannot advance the failover offsets of a set of partitions (`CutGroup`). A failover
+    /// offset is the offset at which a failover would truncate a partition's log.
     package enum Obstacle: Equatable {
-        /// The destination has not committed this partition's records up to the high watermark that was read from the
-        /// source cluster.
+        /// The mirror is lagging in this partition. The mirror has read the source cluster's high watermark, but some
+        /// records below that offset are not yet committed in the destination cluster.
         case behind(TopicPartition)
         /// The mirror's latest attempt to read this partition's high watermark from the source cluster gave no usable
         /// result. For example, the source partition was unreadable. `CutAttempt.Status.invalid` lists all causes.
         case invalid(TopicPartition)
-        /// The partition's high watermark in the source cluster is below the failover offset that the mirror has
-        /// already stored. The failover offset is the offset at which a failover would truncate the log.
+        /// The partition's high watermark in the source cluster is too low. The mirror has already stored the offset at
+        /// which a failover would truncate the log, and the high watermark is below that offset.
         case belowStoredCut(TopicPartition)
-        /// The mirror cannot decide yet whether a failover would keep this producer's transaction. The source cluster's
-        /// high watermarks must be read again first.
+        /// The mirror cannot determine yet whether a failover should keep or discard the given producer's transaction.
+        /// To decide, the mirror needs newer high watermarks from the source cluster.
         case undecided(TopicPartition, ProducerID)
-        /// The mirror does not know which transactional producers have written to this partition. So the mirror cannot
-        /// determine whether a transaction that it has seen elsewhere also has records in this partition.
+        /// The mirror has no list of this partition's transactional producers. Any transaction in another partition
+        /// might therefore also have records in this partition.
         case unknownProducers(TopicPartition)
-        /// The mirror is not copying this topic, for example because of an error. A transaction can span this topic and
-        /// other topics, so the mirror also stops advancing the failover offsets of those other topics. (A failover
-        /// truncates the logs to these offsets.) This case does not apply to a topic that the operator has paused.
+        /// The mirror is not copying this topic, for example because of an error. This case is not used for paused
+        /// topics.
+        ///
+        /// A transaction may have written to both this topic and other topics. A failover would split that transaction
+        /// if it kept only the records in the other topics. To prevent this, the mirror stops advancing the offsets up
+        /// to which a failover would keep the other topics' records.
         case notCopied(MirroredTopic)
     }
 
-    /// How long an unreadable source partition stops the mirror from advancing the failover offsets of all topics that
-    /// have transactions. Failover offsets are the offsets at which a failover would truncate the logs.
+    /// How long the mirror waits for a source partition whose DescribeProducers requests keep failing.
     ///
-    /// These topics wait because any transaction might also have written to the unreadable partition. After this
-    /// period, the mirror normally assumes that it already knows all producers of the partition. Only the topics of
-    /// these producers then keep waiting. The mirror does not make this assumption if the partition's topic is new, or
-    /// if that topic has transactions and the mirror knows nothing about the partition's producers.
+    /// The mirror regularly advances each topic's *failover offsets*, up to which a failover would keep the records.
+    /// These offsets must not split a transaction, and the failing partition could be part of any transaction.
+    ///
+    /// - During the wait, the mirror freezes the failover offsets of all topics that have transactions.
+    /// - After the wait, the mirror freezes only the topics to which the partition's known producers write. See
+    ///   `findUnknownProducers` for two exceptions.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
-    /// The reasons why the mirror could not compute new failover offsets, which are the offsets at which a failover
-    /// would truncate the logs. The mirror runs one computation for each group of partitions (`CutGroup`). Each failed
-    /// computation adds one reason to this list.
+    /// The problems that have kept the mirror from advancing the offsets at which a failover would truncate the logs.
+    ///
+    /// The mirror computes these offsets separately for each group of partitions (`CutGroup`). Each failed computation
+    /// adds one entry to this list.
     package private(set) var obstacles: [Obstacle] = []
     /// True if a partition has not been copied up to the newest high watermark of the source yet, but has little lag
     /// and is likely to get there soon.
     package private(set) var isCatchingUp = false
-    /// The source partitions for which the mirror's coordinator must send DescribeProducers requests, in ascending
-    /// order.
+    /// The source partitions whose producers the mirror must look up with a DescribeProducers request. The list is in
+    /// ascending order.
     package private(set) var partitionsToDescribe: [TopicPartition] = []
     private let history: CutHistory
     private let topics: [MirroredTopic]
@@ -60,26 +66,27 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The results of computing new failover offsets, which are the offsets to which a failover would truncate the
-    /// logs.
+    /// The results for each snapshot of the source cluster's high watermarks. The key is the snapshot's index in
+    /// `history.attempts`.
     ///
-    /// Each computation uses one set of high watermarks that the mirror has read from the source cluster. The
-    /// dictionary key is the index of that set in `history.attempts`. The value has two fields:
+    /// From a snapshot, the mirror computes the offsets to which a failover would truncate the logs. Each result has
+    /// two fields:
     ///
-    /// - `partitions` are the partitions that got new failover offsets.
-    /// - `offsetTransactions` are the transactions in `__consumer_offsets` that a failover would keep.
+    /// - `partitions` lists the partitions for which the snapshot has yielded a new offset.
+    /// - `offsetTransactions` lists the transactions in `__consumer_offsets` that a failover would keep.
     private var completed:
         [Int: (
             partitions: Set<TopicPartition>, offsetTransactions: [TopicPartition: [TransactionPart]]
         )] =
             [:]
 
-    /// Computes the newest possible failover offsets, which are the offsets at which a failover splits no transaction.
-    /// The computation uses the source cluster's high watermarks that are recorded in `history`.
+    /// Computes the offsets at which a failover would truncate the mirrored logs. The offsets are as high as possible
+    /// without splitting a transaction. The computation uses the source cluster's high watermarks from `history`.
     ///
     /// - Parameters:
-    ///   - topics: The mirror's topics that have not failed over, in the order of their names.
-    ///   - progress: The progress of these topics, and of `__consumer_offsets` if the mirror reads that topic.
+    ///   - topics: The mirror's topics that have not failed over, sorted by name.
+    ///   - progress: How far the mirror has copied each partition of these topics. Includes `__consumer_offsets` if the
+    ///     mirror reads that topic.
     package init(
         from history: CutHistory, topics: [MirroredTopic],
         progress: [TopicPartition: CopyProgress], now: Instant
@@ -141,9 +148,9 @@ package struct CutSelection {
             for id in ids { connected[id, default: []].insert(partition.topic) }
         }
         for copy in progress.values { connected.merge(copy.inputTopics) { $0.union($1) } }
-        // A transaction also involves the topics for which it commits consumer group offsets. If the mirror has fetched
-        // the group offsets from the group coordinators, it cannot determine which producer has committed them. To be
-        // safe, assume that every producer uses every topic that has committed group offsets.
+        // Add the input topics of each producer, which are the topics for which its transactions commit consumer group
+        // offsets. In the case `.fetched`, the offsets come from the group coordinators, whose responses do not
+        // identify the producer. To be safe, treat every topic with committed offsets as an input of every producer.
         if case .fetched(let offsets) = newest.groupOffsets {
             let inputs = Set(offsets.keys.map(\.partition.topic))
             connected = connected.mapValues { $0.union(inputs) }
@@ -167,13 +174,13 @@ package struct CutSelection {
             guard let since = description?.failingSince, now - since >= Self.unreadableGracePeriod
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
-            // DescribeProducers has been failing for this partition for at least `unreadableGracePeriod`. Stop waiting
-            // for a response, and assume that the mirror already knows all of the partition's producers. Keep waiting
-            // only in two cases, in which the mirror knows too little for that assumption:
+            // DescribeProducers has been failing for this partition for at least `unreadableGracePeriod`. Normally, the
+            // mirror now stops waiting for a response, and continues with the producers that it has already found.
+            // Return true to keep waiting in either of these cases:
             //
-            // - The source topic is new: it was created after the mirror last computed its failover offsets.
-            // - The topic has transactions, but the mirror has no list of this partition's producers. It has neither a
-            //   report from the partition's leader in this cluster nor an earlier DescribeProducers response.
+            // - The topic was only recently created in the source cluster (`isNew`).
+            // - The topic has transactions, and the mirror has no information about this partition's producers. It has
+            //   neither a report from the partition's leader in this cluster nor an earlier DescribeProducers response.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -183,14 +190,14 @@ package struct CutSelection {
 
     // MARK: Groups
 
-    /// Computes new failover offsets for the partitions in `group`. These are the offsets at which a failover would end
-    /// the logs. Returns nil on success, or the reason why the offsets cannot advance.
+    /// Tries to advance the offsets at which a failover would end the logs of the topics in `group`. Returns nil on
+    /// success, or the reason why the offsets cannot advance.
     private mutating func advance(_ group: CutGroup) -> Obstacle? {
         let copying = group.topics.filter(\.state.phase.isCopying)
         guard !copying.isEmpty else { return nil }
-        // Check whether any topic that is being copied has finished its first copy. If so, the code below does not wait
-        // for the topics that are still in their first copy. A first copy can take hours, and the other topics must
-        // still get newer failover offsets during that time.
+        // Copying the existing records of a newly added topic can take hours, and must not hold up the other topics. So
+        // once any topic in the group has finished this initial copy (`hasCut`), the code below does not wait for
+        // topics that are still in their initial copy.
         let hasCut = copying.contains { !$0.state.isInFirstCopy }
         let missing = group.topics.first { topic in
             let state = topic.state
@@ -219,18 +226,19 @@ package struct CutSelection {
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // Each element of `history.attempts` is a snapshot of the source cluster's high watermarks. A snapshot is
-        // usable only if the mirror has copied the partitions up to these high watermarks. Try the usable snapshots
-        // from newest to oldest, until `addCut` succeeds in computing failover offsets.
+        // Search for offsets at which a failover can truncate the logs. The candidates are in `history.attempts`, which
+        // holds snapshots of the source cluster's high watermarks. Try the snapshots from newest to oldest. Skip a
+        // snapshot if the mirror has not copied the partitions up to its high watermarks.
         //
-        // To decide which transactions to keep, `addCut` also needs newer snapshots. `window` holds the indexes of the
-        // current snapshot and of the usable snapshots that directly follow it and have the same partitions.
+        // To decide which transactions to keep, `addCut` needs both the candidate snapshot and the newer snapshots that
+        // follow it. `window` holds this range of snapshots. The range ends before any snapshot that was skipped or
+        // that has different partitions.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
             guard attempt.number > last, startCount < CutHistory.startsMax else { break }
-            // `attempt` holds the source cluster's high watermarks at one point in time. Ignore the partitions that
-            // were created after that time, because they had no records yet.
+            // `attempt` is a snapshot of the source cluster's high watermarks. Ignore the partitions that did not exist
+            // yet when the snapshot was taken.
             let existing = members.filter { attempt.sourcePartitions.contains($0.name) }
             let partitions =
                 existing.map(\.name) + offsetsPartitions.filter(attempt.sourcePartitions.contains)
@@ -246,8 +254,9 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // This attempt has yielded no failover offsets, so try the next older attempt. Remember the error if
-                // this was the newest usable attempt. The method returns that error if all older attempts fail too.
+                // This snapshot of the high watermarks yields no offsets at which a failover could safely truncate the
+                // logs. Try the next older snapshot. Remember the reason for the first such failure, in order to return
+                // it if all snapshots fail.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -264,11 +273,11 @@ package struct CutSelection {
         return obstacle
     }
 
-    /// Returns a warning if a failover could keep only part of a transaction, or nil otherwise. This risk exists if the
-    /// mirror could not find out which transactional producers have written to one of the source partitions.
+    /// Returns a warning if a failover might split a transaction, or nil otherwise. This risk exists if the mirror
+    /// could not determine the transactional producers of some source partition.
     ///
-    /// - Parameter indexes: A range of indexes into `history.attempts`, whose elements are snapshots of the source
-    ///   cluster's high watermarks. The range selects the snapshots that determine where a failover would end the logs.
+    /// - Parameter indexes: Selects snapshots of the source cluster's high watermarks from `history.attempts`. Pass the
+    ///   snapshots that were used to compute where a failover would truncate the logs.
     private func uncertainty(ofCutAt indexes: Range<Int>) -> String? {
         let last = history.attempts[indexes.upperBound - 1]
         let unread = partitionsToDescribe.first {
@@ -300,12 +309,11 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // Reject `attempt` if it is too old to compute new failover offsets (the offsets at which a failover would
-        // truncate the logs).
+        // Reject `attempt` if it began with a high watermark below `storedEnd`, the offset at which a failover would
+        // currently truncate the partition's log.
         //
-        // An attempt reads each source partition's high watermark several times, and the computation needs all
-        // transactions from the first reading onward. But the local leaders have forgotten the transactions below the
-        // partition's current failover offset (`storedEnd`). The first reading must thus be at least `storedEnd`.
+        // To use such an old high watermark, the mirror would need information about the transactions below
+        // `storedEnd`. The mirror has already discarded that information.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }

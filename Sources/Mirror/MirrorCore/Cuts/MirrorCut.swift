@@ -2,21 +2,22 @@ package import BackupCore
 package import InternalRecords
 package import Model
 
-/// The new failover offsets that one `CutSelection` has computed. A partition's failover offset (its *cut*) is the
-/// offset at which a failover would end the log without splitting a transaction. In each partition, the destination
-/// cluster has committed all records below the failover offset.
+/// A *cut*: for each partition, an offset at which a failover can truncate the mirrored log without splitting a
+/// transaction. These offsets are also called failover offsets. `CutSelection` computes them.
+///
+/// All records below these offsets are already replicated within the destination cluster.
 package struct MirrorCut {
     /// For each partition, the newly computed offset at which a failover would truncate the partition's log. A
     /// partition has no entry if the mirror has computed no new offset for it.
     package var partitions: [TopicPartition: MirroredTopicState.PartitionCut] = [:]
-    /// For each topic, the time up to which the topic is safe: a failover would keep every record that the source
-    /// cluster committed before this time.
+    /// For each topic, the time up to which the topic is safely mirrored. A failover would keep every record that the
+    /// source cluster committed before this time.
     ///
-    /// A topic has an entry only after the current mirror coordinator has computed, for each of the topic's partitions,
-    /// the offset at which a failover would end the log.
+    /// A topic has no entry until the current mirror coordinator has computed, for all partitions of the topic, where a
+    /// failover would truncate the log.
     package var times: [Identifier: Timestamp] = [:]
-    /// The committed offsets of the source cluster's consumer groups for `partitions`, as of the point at which a
-    /// failover would end the logs.
+    /// The offsets from which consumer groups would resume after a failover. The groups committed these offsets in the
+    /// source cluster. Only the partitions in `partitions` are covered.
     package var groupOffsets: [GroupPartition: GroupOffset] = [:]
     /// True if the mirror has read `groupOffsets` directly from the source cluster's `__consumer_offsets`. A failover
     /// then keeps or removes a transaction's offset commits together with its records.
@@ -28,11 +29,11 @@ package struct MirrorCut {
     package var lacksGroups = false
     /// The topics to which a transactional producer has written.
     package var transactionalTopics: Set<Identifier> = []
-    /// The topics that got no new failover offsets, although other topics with the same transactional producer did.
-    /// Failover offsets are the offsets at which a failover would end the logs.
+    /// The topics that the mirror skipped when it computed where a failover would truncate the logs. The set contains
+    /// only topics that may share transactions with the remaining topics.
     ///
-    /// For example, a producer writes to topics A and B, and the mirror is still copying B for the first time. The
-    /// mirror can skip B so that A does not have to wait. This set then contains B.
+    /// For example, a transactional producer writes to topics A and B, and the initial copy of B is still running. The
+    /// mirror can compute the offsets for A without waiting for B. This set then contains B.
     package var omittedTopics: Set<Identifier> = []
     /// The topics in which a failover to the offsets in `partitions` might split a transaction. Each topic maps to the
     /// reason why the mirror cannot rule out a split.
@@ -44,12 +45,12 @@ package struct MirrorCut {
     /// For each partition, an offset at or after the end of the last data batch that the mirror has copied. Any copied
     /// batch beyond this offset is a transaction marker.
     ///
-    /// The mirror uses snapshots of the source cluster's high watermarks to compute the offset at which a failover
-    /// would end each log. This dictionary contains only the partitions for which the mirror used the newest snapshot.
+    /// The dictionary contains only the partitions for which the mirror has used its newest snapshot of the source
+    /// cluster's high watermarks.
     package var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, identifies the snapshot from which the mirror computed the partition's failover offset (the
-    /// offset to which a failover would truncate the log). The mirror regularly takes a numbered snapshot of the source
-    /// cluster's high watermarks (`CutAttempt`). Each value holds a snapshot's number and time.
+    /// The mirror regularly takes a snapshot of the source cluster's high watermarks (`CutAttempt`). It uses a snapshot
+    /// to compute where a failover would truncate a partition's log. This dictionary records which snapshot was used
+    /// for each partition, by the snapshot's sequence number and time.
     var attempts: [PartitionKey: CutHistory.Completion] = [:]
 
     package init() {}

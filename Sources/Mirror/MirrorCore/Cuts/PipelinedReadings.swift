@@ -1,15 +1,15 @@
 package import Model
 
-/// Sorts the responses to a mirror's overlapping queries into the order in which the source cluster executed the
-/// queries (decision 0503). A query reads either the high watermarks or the producers' transaction states.
+/// Determines the order in which the source cluster executed a mirror's pipelined queries (decision 0503). A query
+/// reads either the high watermarks or the producers' transaction states.
 ///
 /// The mirror uses the responses to find offsets at which a failover would split no transaction. With version 1 of
-/// Kafka's transaction protocol, the mirror must read the high watermarks more often than a producer commits. To read
-/// that often, the mirror sends queries at a fixed interval (`spacing`), without waiting for the responses.
+/// Kafka's transaction protocol, this search must read the high watermarks more often than a producer commits. The
+/// mirror therefore sends queries at a fixed interval (`spacing`), without waiting for the responses.
 ///
 /// The source cluster can execute these queries out of order, so this type infers the order from the send and receive
-/// times. The inference assumes that no round trip beats the shortest recent round trip by more than `margin`. If the
-/// order of a response is still uncertain, this type drops the response.
+/// times. It assumes that every round trip takes at least the shortest recent round-trip time minus `margin`. A
+/// response is dropped if its place in the order remains uncertain.
 package struct PipelinedReadings {
     package enum Reading {
         case highWatermarks([TopicPartition: Offset])
@@ -38,9 +38,9 @@ package struct PipelinedReadings {
         let received: Instant
     }
 
-    /// The number of pipelined queries that the mirror sends to the source cluster in one attempt to find a consistent
-    /// failover point. The queries alternately read the high watermarks and the producers' transaction states. The
-    /// first query and the last query both read the high watermarks.
+    /// The number of pipelined queries that the mirror sends to the source cluster each time it computes where a
+    /// failover would truncate the logs. The queries alternate between reading the high watermarks and reading the
+    /// producers' transaction states. The first query and the last query both read the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
     /// The minimum round-trip time to the source cluster at which the mirror benefits from pipelining its queries for
@@ -74,9 +74,9 @@ package struct PipelinedReadings {
     /// Returns the responses to the high watermark requests, in the order in which the source cluster executed the
     /// requests. A response is omitted if its place in that order is uncertain.
     ///
-    /// Between two high watermark requests, the mirror can query the transaction coordinators for the producers that
-    /// have no pending commit or abort marker. The result lists these producers together with the later of the two high
-    /// watermark responses.
+    /// Between two high watermark requests, the mirror queries the transaction coordinators for the producers that have
+    /// no pending commit or abort marker. This method returns the result of that query together with the second of the
+    /// two responses.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

@@ -1,18 +1,19 @@
 package import BackupCore
 package import Model
 
-/// The rule that selects the source partitions whose offsets the mirror's coordinator reads with an incremental fetch
-/// instead of ListOffsets (decision 0520). The rule selects the *quiet* partitions, whose high watermark has not
-/// changed recently.
+/// Tracks which partitions of the source cluster are *quiet*, which means that their high watermark has not changed
+/// recently (decision 0520).
 ///
-/// An incremental fetch is cheap for unchanged partitions, because its request and its response omit them. For a
-/// changed partition, however, the response also contains a record batch.
+/// The mirror reads the high watermarks of quiet partitions with an incremental fetch. This is cheap, because an
+/// incremental fetch omits unchanged partitions. For busy partitions, the mirror uses ListOffsets, because a Fetch
+/// response would also contain a record batch for each changed partition.
 package struct QuietPartitions {
-    /// A partition counts as quiet once its high watermark has not changed for this long.
+    /// A partition counts as idle (quiet) if its high watermark stays the same for this long.
     private static let quietPeriod = Duration.seconds(5)
-    /// The mirror reads the high watermarks of idle partitions with a Fetch request. If that request fails, the mirror
-    /// uses only ListOffsets for this long. Without this backoff, a source cluster that throttles fetches would delay
-    /// every read of the high watermarks.
+    /// How long the mirror reads high watermarks only with ListOffsets after a Fetch request has failed.
+    ///
+    /// Normally, the mirror uses Fetch to read the high watermarks of idle partitions. Without this backoff, a source
+    /// cluster that throttles fetches would delay every read of the high watermarks.
     private static let failureBackoff = Duration.seconds(30)
 
     private struct Entry {

@@ -21,25 +21,25 @@ package struct SwitchProgress {
     /// stopped. This wait applies only if the topic could not be made read-only.
     private static let quietTime = Duration.seconds(5)
 
-    /// The time at which the writes to the source topics stopped. The value is set when the topics have become
-    /// read-only, and is moved forward whenever another data batch arrives. The value is nil while the planned failover
-    /// still has to make a topic read-only.
-    private var quietSince: Instant?
-    /// For each partition, the end offset of the last data batch that the mirror has copied. The values are updated
-    /// only when the mirror computes the offsets at which a failover would truncate the logs.
-    private var dataEnds: [TopicPartition: Offset] = [:]
-    /// The source cluster's log end offset of each partition. The mirror must copy up to these offsets before the
-    /// planned failover can finish. The mirror reads the offsets repeatedly, and keeps the lowest value for each
-    /// partition.
+    /// The time since which the mirror has seen no new data in the source topics.
     ///
-    /// The offsets are final only once the source topics are read-only. The dictionary is therefore cleared if a source
-    /// topic is still writable or receives new data.
+    /// The value is nil until the planned failover has finished making these topics read-only. If another data batch
+    /// still arrives after that, the value is reset to the current time.
+    private var quietSince: Instant?
+    /// For each partition, the end offset of the last copied data batch at the time of the previous progress check. The
+    /// next check compares these offsets with the current offsets to detect whether producers are still writing.
+    private var dataEnds: [TopicPartition: Offset] = [:]
+    /// For each partition, the offset up to which the mirror must copy before the planned failover can finish.
+    ///
+    /// The offset is the source partition's log end offset after the topic has become read-only. Abort markers can
+    /// still extend a read-only log, but they do not raise this target. The dictionary is cleared if a source topic
+    /// turns out to be writable or receives new data.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
     /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.
     private var initialEnds: [TopicPartition: Offset] = [:]
-    /// The partitions in which all transactions that were open at the start of the planned failover have ended. Such
-    /// transactions began below the offsets in `initialEnds`.
+    /// The partitions whose old transactions have all ended. A transaction is old if it was already open when the
+    /// planned failover began, which means that it starts below the partition's offset in `initialEnds`.
     private var drainedPartitions: Set<TopicPartition> = []
 
     package init() {}
@@ -76,8 +76,10 @@ package struct SwitchProgress {
     /// Returns true if the writes to the source cluster's topics have stopped for long enough to finish a planned
     /// failover.
     ///
-    /// If the result is true, the caller must read the source cluster's log end offsets, which the mirror has to reach
-    /// before the failover can finish. The caller must do so before it computes new failover offsets.
+    /// If the result is true, the caller must take two steps in this order:
+    ///
+    /// 1. Read the source cluster's log end offsets. The mirror must copy up to these offsets.
+    /// 2. Compute the offsets at which the failover will end the mirrored logs.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fencePropagationDelay

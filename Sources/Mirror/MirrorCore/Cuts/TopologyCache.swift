@@ -14,18 +14,18 @@ package struct TopologyCache {
     /// Determines how often the mirror polls the source cluster with a Metadata request. The poll interval is this
     /// duration multiplied by the number of source partitions, but at most `MirrorSettings.refreshInterval`.
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
-    /// Slows down the mirror if the source cluster has many partitions, because Metadata responses are then large.
+    /// A delay per source partition that limits the load on a large source cluster.
     ///
-    /// The mirror periodically searches for new failover offsets. If a search had to request the metadata from all
-    /// source brokers, the interval until the next search can grow to this duration multiplied by the number of source
-    /// partitions, up to `confirmationIntervalMax`. See `cutInterval(afterRoundAt:)`.
+    /// The mirror periodically computes where a failover would truncate the logs. Some of these computations need an
+    /// expensive Metadata request to every source broker. After such a computation, the mirror waits for this duration
+    /// multiplied by the number of source partitions. See `cutInterval(afterRoundAt:)` for the limits of the wait.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
     private struct Confirmation {
         let topology: ClusterTopology
-        /// The source cluster's high watermarks, which the mirror read just before it verified that all source brokers
-        /// return the same metadata.
+        /// The source cluster's high watermarks. The mirror read these values first, and then verified `topology` with
+        /// all source brokers.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
         /// The source cluster's consumer group offsets. The mirror fetched these offsets from the group coordinators
@@ -43,19 +43,21 @@ package struct TopologyCache {
 
     package init(_ settings: MirrorSettings) { self.settings = settings }
 
-    /// The source cluster's high watermarks, as the mirror read them just before it last verified the cached metadata.
-    /// The value is nil if the cached metadata is not verified.
+    /// The source cluster's high watermarks from just before the last verification of the cached metadata, or nil if
+    /// the metadata is not verified.
     ///
-    /// To verify the metadata, the mirror checks that all source brokers return the same partitions and leaders.
+    /// The mirror first reads these high watermarks. It then verifies the metadata by checking that all source brokers
+    /// return the same partitions and leaders.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
-    /// Returns true if the mirror can use the cached metadata of the source cluster for `attempt`. Returns false if the
-    /// mirror must first request the metadata from all source brokers again.
+    /// Returns true if the source cluster's cached metadata is still usable. Otherwise, the mirror must request the
+    /// metadata from all source brokers again.
     ///
-    /// The result is false if `attempt` has read consumer group offsets with OffsetFetch, and these offsets have
-    /// changed since the cache was filled. OffsetFetch does not show whether an offset was committed in a transaction,
-    /// so the mirror must assume that it was. That transaction might also have written to a new partition that the
-    /// cache lacks.
+    /// The cache may be outdated if the consumer group offsets have changed since the cache was filled. A transaction
+    /// may have committed these offsets, and may also have written to a new partition that the cache lacks.
+    ///
+    /// - Parameter attempt: A snapshot of the source cluster's offsets. This method checks only the group offsets that
+    ///   came from OffsetFetch responses.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -96,17 +98,17 @@ package struct TopologyCache {
         readTime = now
     }
 
-    /// Discards the cached metadata, so that the coordinator requests and confirms the metadata again.
+    /// Discards the cached metadata of the source cluster. The mirror must then request the metadata again, and check
+    /// that all source brokers return the same metadata.
     package mutating func invalidate() { (confirmation, readTime) = (nil, nil) }
 
-    /// Returns how long the mirror waits between two searches for failover offsets (the offsets at which a failover
-    /// would end the logs).
+    /// Returns how long the mirror waits before it recomputes the offsets at which a failover would truncate the logs.
     ///
-    /// The result is normally the configured interval. It grows with the number of source partitions if the previous
-    /// search had to request the metadata from all source brokers. An explicit `mirror.cut.interval.ms` disables this
-    /// growth.
+    /// The result is normally the configured interval. If the previous computation had to request metadata from all
+    /// source brokers, the wait can be longer, in proportion to the number of source partitions. The wait is never
+    /// lengthened if the operator has set `mirror.cut.interval.ms` explicitly.
     ///
-    /// - Parameter start: The time at which the previous search began.
+    /// - Parameter start: The time at which the previous computation began.
     package func cutInterval(afterRoundAt start: Instant) -> Duration {
         guard !settings.isCutIntervalSet, let confirmation, confirmation.time >= start else {
             return settings.cutInterval

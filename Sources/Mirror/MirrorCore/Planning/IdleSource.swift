@@ -15,15 +15,13 @@ package struct IdleSource {
     private let partitions: Set<TopicPartition>
     private let groupOffsets: [GroupPartition: GroupOffset]
 
-    /// Captures the source cluster's state. Returns nil if a planned failover is in progress, or if `cut` is outdated
-    /// or unreliable in one of these ways:
+    /// Saves the source cluster's state after the mirror has caught up with the source cluster.
     ///
-    /// - A partition's offset was not computed from the mirror's newest snapshot of the source's high watermarks.
-    /// - `cut` lacks the committed offsets of some consumer groups.
-    /// - `cut` might split a transaction.
-    ///
-    /// - Parameter cut: The offsets at which a failover would truncate the mirrored logs.
+    /// - Parameter cut: The result that a failover would have: the end offset of each mirrored log, and the offsets
+    ///   from which consumer groups would resume.
     /// - Parameter topics: All topics of the mirror.
+    /// - Returns: Nil if a planned failover is in progress, or if `cut` is not good enough. `cut` must be based on
+    ///   current high watermarks, must cover all groups, and must be certain to split no transaction.
     package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {
         partitions = Set(topics.filter(\.state.phase.isCopying).flatMap(\.partitionNames))
         guard partitions.allSatisfy({ cut.dataEnds[$0] != nil }), !cut.lacksGroups,

@@ -10,9 +10,11 @@ package import Model
 /// access. The mirror therefore never removes an ACL that concerns such a topic. It also does not copy an ACL that
 /// concerns only topics that have failed over.
 extension MirrorPlanner {
-    /// Returns the source cluster's ACLs that the mirror copies. These are the ACLs that can match a selected topic, a
-    /// selected group or a transactional ID, and the DENY rules that restrict a copied ALLOW rule. A selected topic
-    /// need not exist yet.
+    /// Returns the source cluster's ACLs that the mirror copies:
+    ///
+    /// - The ACLs for the topics and groups that are selected for mirroring, including topics that do not exist yet.
+    /// - The ACLs for transactional IDs.
+    /// - The DENY rules that restrict a copied ALLOW rule.
     package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
         let scopes = AclScopes(of: mirror, in: image)
         // A copied ALLOW rule with a wildcard or a prefix can also grant access to resources that the mirror does not
@@ -49,13 +51,13 @@ extension MirrorPlanner {
     /// Returns the metadata change that updates this cluster's copy of the source cluster's ACLs. Returns nil if the
     /// copy is up to date.
     ///
-    /// A source ACL can use a value that Martlet does not know, such as a new operation. If that ACL might deny access,
-    /// copying only the other ACLs could grant too much access. This method therefore includes the unknown ACL in the
-    /// change, so that the controller rejects the whole change.
+    /// The source cluster may have an ACL that Martlet does not support, for example for a new operation. If that ACL
+    /// might deny access, omitting it could grant too much access. This method deliberately keeps such an ACL in the
+    /// change. The controller then rejects the whole change, and no ACL is copied.
     ///
-    /// - Parameter configs: The configs of the source cluster's topics. If a topic once failed over from this cluster
-    ///   to the source cluster, its configs list the ACLs that it had at the failover. The method uses this list to
-    ///   find the ACLs that the source cluster has deleted since then.
+    /// - Parameter configs: The configs of the source cluster's topics. When a topic fails over from this cluster to
+    ///   the source cluster, the topic's ACLs are recorded in these configs. This method uses that record to detect
+    ///   which ACLs the source cluster has deleted since the failover.
     package func follow(
         acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
     ) -> ClusterMirrorChange? {
@@ -100,16 +102,14 @@ extension MirrorPlanner {
         let isCopied: Bool
         /// True if the source cluster once had this ACL and has deleted it.
         ///
-        /// The mirror can detect such a deletion only during a failback:
+        /// The mirror can detect such a deletion only during a failback. Suppose that this cluster is A:
         ///
-        /// 1. This cluster fails over to the other cluster. The other cluster stores a hash of each ACL that the topics
-        /// have at that time.
-        /// 2. Later, this cluster mirrors the topics back, so the other cluster is now the source.
-        /// 3. If the source has the hash of an ACL but not the ACL itself, the source has deleted the ACL since the
-        /// failover.
+        /// 1. The topics fail over from A to cluster B. B stores a hash of each of their ACLs.
+        /// 2. Later, A mirrors the topics back, so B is now the source cluster.
+        /// 3. If B has an ACL's hash but not the ACL itself, B has deleted the ACL since the failover.
         let isRevoked: Bool
-        /// True if this ACL is a DENY rule that restricts an ALLOW rule that the mirror keeps. The mirror must keep the
-        /// DENY rule too, because the ALLOW rule alone would grant more access.
+        /// True if this ACL is a DENY rule that is still needed to restrict an ALLOW rule. If the mirror deleted the
+        /// DENY rule and kept the ALLOW rule, clients would gain access.
         var restrictsKeptRule = false
 
         /// True if the mirror must delete this ACL from the local cluster.
@@ -130,9 +130,9 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // Decide whether the source cluster has deleted this ACL. The ACL is missing from `acls`, but `acls` lists
-            // only those source ACLs that the mirror copies. So the absence proves a deletion only if the mirror would
-            // copy this ACL (`isRelevant`).
+            // This local ACL is not among the source cluster's ACLs in `acls`. Either the source cluster has deleted
+            // the ACL, or `acls` omits it because the mirror does not copy such ACLs. `isRelevant` rules out the second
+            // case.
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -154,11 +154,12 @@ extension MirrorPlanner {
     /// in a single metadata change. This maximum keeps that change far below the size limit of the metadata log.
     private static let aclHashesMax = 50_000
 
-    /// Returns, for each of `topics`, the hashes of this cluster's ACLs that concern the topic (docs/design/mirror.md).
-    /// A failover stores these hashes, so that a later failback can recognize the ACLs that were deleted in between.
+    /// Returns the hashes of the ACLs that are relevant to each of `topics` in this cluster (docs/design/mirror.md). A
+    /// failover stores these hashes. A later failback uses them to detect which ACLs have been deleted since the
+    /// failover.
     ///
-    /// `aclHashesMax` limits the number of hashes. If there are too many, the ACLs of groups and transactional IDs are
-    /// omitted before any topic ACL.
+    /// The result also covers related ACLs of groups and transactional IDs. These ACLs are omitted first if there are
+    /// too many hashes (see `aclHashesMax`).
     func aclHashes(of topics: [Identifier]) -> [Identifier: [Int64]] {
         guard !topics.isEmpty else { return [:] }
         typealias Entry = (acl: ClusterMirrorChange.Acl, hash: Int64)
@@ -188,11 +189,11 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the hashes of the ACLs that the topics had when they failed over from this cluster to the other cluster.
-    /// The other cluster stored these hashes during the failover.
+    /// Returns the hashes of the ACLs that the mirrored topics had at an earlier failover.
     ///
-    /// The result is empty unless this mirror is a failback, which copies the topics from the other cluster back to
-    /// this cluster.
+    /// Suppose that a topic failed over from cluster A to cluster B. At that time, B saved a hash of each of the
+    /// topic's ACLs. If this mirror now copies the topic from B back to A, this method finds the saved hashes in
+    /// `configs`. The result is empty if the mirror copies no topic back to its original cluster.
     private func failoverAclHashes(in configs: [Identifier: SourceTopicConfigs]) -> Set<Int64> {
         Set(
             mirror.topics.flatMap { topic -> [Int64] in
@@ -204,14 +205,14 @@ extension MirrorPlanner {
     }
 }
 
-/// A set that states which topics an ACL concerns: mirrored topics, topics that have failed over, or topics outside the
+/// The kinds of topics to which an ACL applies: mirrored topics, topics that have failed over, or topics outside the
 /// mirror.
 private struct AclScope: OptionSet {
     let rawValue: UInt8
 
     static let mirrored = AclScope(rawValue: 1)
     static let failedOver = AclScope(rawValue: 2)
-    /// The ACL concerns a non-internal topic of this cluster that does not belong to the mirror.
+    /// The ACL applies to a local topic outside the mirror. Internal topics do not count.
     static let unmirrored = AclScope(rawValue: 4)
 }
 
@@ -258,8 +259,8 @@ private struct AclScopes {
             return AclScope([acl.principal, Self.anyPrincipal].compactMap { principals[$0] })
         }
         guard let prefix = acl.namePrefix else { return topics[acl.resourceName] ?? [] }
-        // The names are sorted. If any name starts with the prefix, the first name that is greater than or equal to the
-        // prefix does too, so only that name has to be checked.
+        // Check whether any name starts with `prefix`. In a sorted list, such names come first among the names that are
+        // `>= prefix`. It is therefore enough to test the first name that is `>= prefix`.
         let matching = sortedNames.filter { _, names in
             let index = names.firstIndexAfter { $0 >= prefix }
             return index < names.count && names[index].hasPrefix(prefix)

@@ -15,14 +15,14 @@ package struct SourceClients {
     package var shareGroups: Set<Identifier> = []
     /// The groups whose offsets the source cluster does not let the mirror read.
     package var deniedGroups: Set<Identifier> = []
-    /// For each mirrored partition, the consumer groups that have committed an offset in that partition, but that the
-    /// mirror's properties exclude from copying.
+    /// The consumer groups that the mirror is configured not to copy. Each group is listed under the mirrored
+    /// partitions in which it has committed offsets.
     fileprivate var excludedGroups: [TopicPartition: [Identifier]] = [:]
 
     package init() {}
 
-    /// Records the consumer groups whose offsets are not copied because the mirror's configuration excludes these
-    /// groups. The method considers only the groups that have a committed offset in `cut`.
+    /// Records which consumer groups the mirror's configuration excludes from copying. The method checks only the
+    /// groups that appear in `cut.groupOffsets`.
     package mutating func recordGroups(of cut: MirrorCut, settings: MirrorSettings) {
         excludedGroups = excludedGroups.filter { cut.partitions[$0.key] == nil }
         let excluded = Set(cut.groupOffsets.keys.map(\.group)).filter {

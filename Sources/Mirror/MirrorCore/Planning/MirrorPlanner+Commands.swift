@@ -77,12 +77,11 @@ extension MirrorPlanner {
             + "and a selected topic can be incomplete."
     }
 
-    /// Throws if a planned failover (`--switch`) would miss a topic that the operator has selected. There are two
-    /// cases:
+    /// Throws if a planned failover (`--switch`) would leave out a topic. There are two cases:
     ///
-    /// - A source topic is not being mirrored, although both the command and the mirror select it.
-    /// - The mirror is a failback, which copies topics back to this cluster after an earlier failover. One of the
-    ///   selected topics exists only in this cluster, so the mirror cannot copy it (`leftoverTopics`).
+    /// - A source topic matches the topic patterns of both the command and the mirror, but is not being mirrored.
+    /// - The mirror is copying topics back to this cluster after an earlier failover, but one of the selected topics
+    ///   does not exist in the source cluster (see `leftoverTopics`).
     package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError)
     {
@@ -122,8 +121,8 @@ extension MirrorPlanner {
         ] + commands
     }
 
-    /// Returns a warning if the `--topics` of a finished planned failover (`--switch`) match a topic of the source
-    /// cluster that was never mirrored.
+    /// Returns a warning if a finished planned failover (`--switch`) has left topics behind in the source cluster. A
+    /// topic is left behind if it matches the command's `--topics` option but was never mirrored.
     package func warning(afterSwitch command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError) -> String?
     {
@@ -136,15 +135,17 @@ extension MirrorPlanner {
         return "These topics of the source are not mirrored and stay there: \(names)."
     }
 
-    /// Returns true if the topic's initial copy is still running and lags behind the mirror's other topics. For
-    /// example, a failover would keep the other topics' records up to 12:00, but this topic's records only up to 11:00.
+    /// Returns true if the mirror is still making its initial copy of this topic, and the topic lags behind the other
+    /// mirrored topics. A failover would then end this topic at an earlier point in time than the other topics.
     private func isLeftBehindInFirstCopy(_ state: MirroredTopicState) -> Bool {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
 
-    /// Returns a warning if one of `topics` is missing from the mirror's newest failover cut (the offsets at which a
-    /// failover would end the logs). After a failover, a transaction that wrote to both the missing topic and another
-    /// topic can be incomplete.
+    /// Returns a warning if a failover could split a transaction because the mirror has skipped one of `topics`.
+    ///
+    /// The mirror regularly computes offsets at which a failover can truncate the logs without splitting a transaction.
+    /// If the latest computation has skipped a topic, that guarantee does not cover transactions that also wrote to the
+    /// skipped topic.
     func omission(among topics: [MirroredTopic]) -> String? {
         let omitted = topics.filter {
             !$0.state.phase.isDetached && ($0.state.isOmitted || isLeftBehindInFirstCopy($0.state))
@@ -195,8 +196,8 @@ extension MirrorPlanner {
         return Self.reason(forNotCopying: state) ?? ""
     }
 
-    /// Returns a message that explains that a paused or failed topic lacks the source cluster's newer records, because
-    /// the mirror has stopped copying it. Returns nil for a topic in another phase.
+    /// Returns a message for the operator if mirroring of the topic is paused or has failed. The message explains why
+    /// the topic lacks the source cluster's newer records. Returns nil for a topic in another phase.
     private static func reason(forNotCopying state: MirroredTopicState) -> String? {
         guard !state.partitions.contains(where: \.keepsOwnRecords) else { return nil }
         if state.phase == .paused {
@@ -265,9 +266,9 @@ extension MirrorPlanner {
     {
         let changes = plan.topics.filter { !$0.state.phase.isDetached }.map { topic in
             var stopping = topic
-            // If a topic fails over before its initial copy has finished, the failover may truncate all of its
-            // partitions to offset 0. Mark such a topic by setting `cutTimeMs` to -1. `hasFailedOverUncopied` checks
-            // for this mark later.
+            // If the mirror has not finished its initial copy of a topic, the failover may leave all of the topic's
+            // partitions empty. Record this case with the special value -1 in `cutTimeMs`, so that
+            // `hasFailedOverUncopied` can detect it later.
             if topic.state.isInFirstCopy,
                 topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
             {

@@ -40,16 +40,13 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the topics in `cut` whose `cleanup.policy` includes `compact`. The caller must read the
-    /// `compactionConfigs` of these topics from the source cluster, after it has read the source's high watermarks for
-    /// `cut`.
+    /// Returns the compacted topics that the metadata change `cut` affects. `cut` advances the offsets at which a
+    /// failover would truncate the mirrored logs.
     ///
-    /// This cluster compacts a mirrored log up to its *failover offset*, the offset at which a failover would truncate
-    /// the log. Suppose that a user disables compaction on the source topic and then writes new records. This cluster
-    /// must learn of the config change before the failover offset moves past the new records. Otherwise it could
-    /// wrongly compact them.
-    ///
-    /// - Parameter cut: The metadata change that advances the failover offsets.
+    /// The destination cluster compacts the logs up to these offsets, so `cut` exposes more records to compaction. But
+    /// a user may have disabled compaction on the source topic before writing these records. The caller must therefore
+    /// read the returned topics' `compactionConfigs` from the source cluster. That read must happen after the read of
+    /// the high watermarks from which `cut` was computed.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))

@@ -12,9 +12,9 @@ package import Model
 extension MirrorPlanner {
     /// Returns true if `change` must be written to the metadata log.
     ///
-    /// While the source cluster is idle, the failover offsets stay the same, and a change only advances their
-    /// timestamp. Such a change is written at most once a minute, so that an idle mirror does not fill the metadata
-    /// log.
+    /// While the source cluster is idle, a change contains no new offsets. It only advances the time up to which the
+    /// mirrored logs are known to be complete. Such a change is written at most once a minute, so that an idle mirror
+    /// does not fill the metadata log.
     ///
     /// - Parameter change: A metadata change that `store(_:finishesSwitch:)` has returned.
     package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
@@ -24,12 +24,11 @@ extension MirrorPlanner {
             || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
     }
 
-    /// Returns the metadata change that stores `cut`. The cut contains the offsets at which a failover would truncate
-    /// the mirrored logs, and the matching consumer group offsets. A partition that is not in `cut` keeps its
-    /// previously stored offsets.
+    /// Returns the metadata change that stores the offsets at which a failover would truncate the mirrored logs.
     ///
-    /// - Parameter finishesSwitch: True to also complete a planned failover (`--switch`). The topics that are waiting
-    ///   for that failover then fail over at the offsets in `cut`.
+    /// - Parameter cut: The truncation offsets to store, and the matching consumer group offsets. A partition that is
+    ///   not in `cut` keeps its stored offsets.
+    /// - Parameter finishesSwitch: True to also complete a planned failover (`--switch`) at these offsets.
     package func store(_ cut: MirrorCut, finishesSwitch: Bool) -> ClusterMirrorChange {
         var times: [Identifier: Timestamp] = [:]
         for topic in mirror.topics where topic.state.phase.isCopying {
@@ -124,12 +123,11 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns a message that explains to the operator why `topic` blocks the mirror's failover offsets. These are the
-    /// offsets at which a failover would truncate the logs.
+    /// Returns a message that explains to the operator why `topic` holds up the mirror's other topics.
     ///
-    /// `topic` takes part in transactions, but is not being copied. If the mirror advanced the failover offsets of the
-    /// other topics, a failover could split a transaction: it would keep the transaction's records in the other topics,
-    /// and lose its records in `topic`.
+    /// The mirror is not copying `topic`. If a transaction writes to both `topic` and other topics, this cluster
+    /// receives only part of the transaction. A failover must not keep a partial transaction. Until the problem is
+    /// resolved, a failover would therefore discard the new records of the other topics too.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -144,8 +142,8 @@ extension MirrorPlanner {
     /// Returns a metadata change that advances this cluster's log start offsets toward the source cluster's log start
     /// offsets. Returns nil if no offset can advance.
     ///
-    /// The mirror uses this change to free space on a full disk. Normally, the log start offsets advance as part of the
-    /// mirror's regular progress updates, but a full disk stops these updates.
+    /// The mirror uses this method to free space when a disk is full. At other times, the mirror advances the log start
+    /// offsets whenever it stores its progress.
     ///
     /// The change keeps the records that a consumer group would need after a failover. For example, a group has
     /// committed offset 150 in the source cluster, but this cluster's copy of the committed offset is still 100. After

@@ -4,8 +4,10 @@ package import Model
 internal import TextFormats
 
 extension MirrorPlanner {
-    /// The maximum age of the failover offsets (the offsets at which a failover would end the logs). Older offsets are
-    /// reported as a problem. The actual limit is the larger of this value and three times `mirror.cut.interval.ms`.
+    /// The time after which a mirror's lack of progress is reported as a problem.
+    ///
+    /// The mirror regularly computes the offsets at which a failover would truncate the logs. The problem is reported
+    /// if the last result is older than both this value and three times `mirror.cut.interval.ms`.
     private static let cutAgeMax = Duration.seconds(10)
     /// The maximum number of problems that the description of a mirror lists. The same limit applies separately to
     /// warnings.
@@ -114,10 +116,11 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // The mirror regularly computes a *cut*: the offsets at which a failover would truncate the logs. A cut can
-            // leave out a topic, for example because the topic has fallen behind. Report a problem if the newest cut
-            // leaves out this topic, and the topic's own last cut is too old or does not exist. The check for the whole
-            // mirror misses this case, because it looks only at the age of the newest cut.
+            // Report a problem if this topic has fallen too far behind the other mirrored topics.
+            //
+            // The mirror regularly updates the offsets at which a failover would truncate the logs. `isInCut` is false
+            // if the latest update has skipped this topic. In that case, report the topic unless its offsets were
+            // updated recently.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

@@ -27,9 +27,9 @@ extension MirrorPlanner {
     /// The metadata change for a `--start` command, and the messages that describe the change to the operator.
     package struct StartPlan {
         package var change = ClusterMirrorChange()
-        /// The messages for the topics that `--start` mirrors again after an earlier failover, one line for each topic.
-        /// Each line states by how many offsets the topic has grown in each cluster since the failover. The line also
-        /// names the consumer groups whose committed offsets `--start` might change.
+        /// One message for each topic that had failed over and will now be mirrored again. The message shows how far
+        /// the topic's offsets have advanced in each cluster since the failover. It also names the consumer groups
+        /// whose committed offsets the `--start` command might change.
         package var summary: [String] = []
         /// The message that rejects the command because it would remove records without the operator's consent, or nil
         /// if the command may proceed.
@@ -37,7 +37,7 @@ extension MirrorPlanner {
         package var warnings: [String] = []
     }
 
-    /// The maximum number of topics that the mirror records in the cluster metadata as selected but impossible to copy.
+    /// The cluster metadata lists the selected topics that the mirror cannot copy. This is the list's maximum length.
     private static let unprotectedTopicsMax = 100
     /// The largest number of groups or topics that a message lists.
     static let listedNamesMax = 10
@@ -111,8 +111,8 @@ extension MirrorPlanner {
                         + "source. To move the topic back, start a mirror of this cluster in the other "
                         + "cluster, and switch that mirror.")
             case .adoptIfEmpty:
-                // Check first for a mirroring cycle, such as the clusters A to B to C to A. In a cycle, the local topic
-                // holds the original data, and `checkIsEmpty` would wrongly advise deleting that topic.
+                // Check for a mirroring cycle (A to B to C to A) first. Otherwise `checkIsEmpty` would advise the
+                // operator to delete the local topic, which in a cycle holds the original data.
                 try checkCycle(candidate)
                 try checkIsEmpty(existing, progress)
                 state.beginAdoption()
@@ -167,12 +167,12 @@ extension MirrorPlanner {
         return definition
     }
 
-    /// Returns the metadata change that starts to mirror a source topic whose name matches the mirror's patterns. The
-    /// change creates the topic in this cluster, or uses an existing empty topic with the same name.
+    /// Returns the metadata change that adds a newly discovered source topic to the mirror. The change creates the
+    /// topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source topic was created after the mirror last computed the offsets at which a
-    ///   failover would end the logs. The next computation of these offsets must then include this topic. Otherwise, a
-    ///   failover could split a transaction that has written both to this topic and to an older topic.
+    /// - Parameter isNew: True if the source topic did not exist yet when the mirror last computed where a failover
+    ///   would truncate the logs. The next computation must include a new topic. Otherwise, a failover could split a
+    ///   transaction that has written to both the new topic and an older topic.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -189,8 +189,8 @@ extension MirrorPlanner {
         return change([try adopt(existing, as: candidate, state)])
     }
 
-    /// Returns the source topics that match the mirror's patterns but are not mirrored yet. The result omits a topic if
-    /// another mirror of this cluster already has the same source topic, even if that topic has failed over.
+    /// Returns the source topics that match the mirror's name patterns but are not mirrored yet. A topic also counts as
+    /// mirrored if another mirror has copied it into this cluster, even if that copy has since failed over.
     package func missingTopics(among source: [Identifier: SourceTopic]) -> [Identifier] {
         Set(source.keys).subtracting(mirror.topics.map(\.name)).filter { name in
             guard settings.selects(topic: name) else { return false }
@@ -293,8 +293,8 @@ extension MirrorPlanner {
     {
         try checkOwner(of: topic)
         let state = image.mirroredTopic(topic.id)?.state
-        // Starting the mirror changes nothing for a topic that it already copies. This holds even if the topic's
-        // partition leaders are offline, or if the source cluster has recreated the topic.
+        // Skip the comparison below if the topic is already mirrored. A repeated `--start` command must have no effect,
+        // even if the partition leaders are offline or the source cluster has recreated the topic.
         guard state?.phase ?? .stopped == .stopped else { return .mirroring(source: .remote) }
         return TopicOwnership(
             local: .init(
@@ -307,13 +307,13 @@ extension MirrorPlanner {
                 isFenced: candidate.configs.isFenced))
     }
 
-    /// The topics that have failed over to this cluster, but that have received records in their former source cluster
-    /// since then, or are still writable there.
+    /// The result of checking the former source cluster after a failover. It lists the failed-over topics that have
+    /// received new records in that cluster, or that are still writable there.
     package struct FormerSourceTopics: Equatable {
         /// The topics that have received records in the former source cluster after their failover to this cluster.
         package var diverged: [Identifier] = []
-        /// The topics that are writable in the former source cluster, but that have received no records there since the
-        /// failover.
+        /// The topics that still accept writes in the former source cluster, although no producer has written to them
+        /// there since the failover.
         package var writable: [Identifier] = []
 
         package init() {}
@@ -341,8 +341,7 @@ extension MirrorPlanner {
             case .failedOver where knownDiverged.contains(candidate.name):
                 result.diverged.append(candidate.name)
             // The topic has failed over to this cluster, but the former source cluster still accepts writes to the
-            // topic. Add the topic to `writable`, so that the operator gets a warning. Only the cluster that took over
-            // a topic gives this warning.
+            // topic. Add the topic to `writable`, so that this cluster warns the operator.
             case .failedOver(let failover)
             where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
@@ -352,9 +351,9 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Starts to mirror a topic again after an earlier failover, by putting the topic into the phase `logAlignment`. In
-    /// that phase, the partition leaders verify that both clusters have the same records up to the offsets at which the
-    /// topic failed over.
+    /// Restarts the mirroring of a topic that has failed over earlier. The topic first enters the phase `logAlignment`.
+    /// In that phase, the partition leaders verify that the records from before the failover are the same in both
+    /// clusters.
     private func align(
         _ state: inout MirroredTopicState, of name: Identifier,
         after failover: TopicOwnership.Failover, now: Timestamp
@@ -368,16 +367,16 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // Store the start time of this failback (mirroring back into this cluster). Group offsets committed before that
-        // time may refer to records that the other cluster lacks, so the next failover resets them. Skip this step if a
-        // planned failover moved the topic to the other cluster, because a planned failover copies all records.
+        // Existing group offsets may refer to records that only this cluster had. Store the current time, so that the
+        // next failover can find and reset these offsets by their commit time. Skip this step after a planned failover
+        // to the other cluster (`wasSwitched`), because that cluster has received all records.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
         for index in state.partitions.indices {
-            // Treat a Kafka Streams repartition topic as having no records in common with the source cluster, so that
-            // the mirror copies the whole topic again. Streams deletes such records after processing them, so this
-            // cluster may lack records that the source cluster still has.
+            // Copy a Kafka Streams repartition topic again from the beginning, by setting `sharedEndOffset` to 0.
+            // Streams deletes the records of such a topic after processing them. This cluster may therefore have
+            // deleted records that the source cluster still has.
             let isShared = index < origin.partitions.count && !name.isRepartitionTopic
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,
@@ -425,9 +424,9 @@ extension MirrorPlanner {
                     + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
                     + "the source, or delete \(name) and its records in this cluster.")
         }
-        // The local topic may still have the configs that made it read-only during an earlier planned failover
-        // (`--switch`). Replace only those configs with the source topic's values now. The mirror copies the remaining
-        // configs later, after the partition leaders have verified the records that both clusters share.
+        // An earlier planned failover (`--switch`) may have changed some configs to make the local topic read-only.
+        // Reset these configs to the source topic's values now. The mirror copies all other configs later, after the
+        // partition leaders have compared the local logs with the source cluster's logs.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
             SwitchFence.configNames.contains($0.name)
         }
@@ -439,10 +438,10 @@ extension MirrorPlanner {
 
     // MARK: Leftover topics
 
-    /// Returns the local topics that match a failback command's name patterns, but do not exist in the source cluster.
+    /// Returns the topics that match the failback `command` but exist only in this cluster.
     ///
-    /// A failback truncates the local topics that it mirrors. It cannot mirror the returned topics, so it leaves them
-    /// unchanged. If a transaction wrote to both kinds of topics, only a part of the transaction may remain.
+    /// A failback mirrors topics back to this cluster after a failover. It truncates a local topic only if that topic
+    /// also exists in the other cluster. It can therefore split a transaction that wrote to both kinds of topic.
     private func topics(leftOverBy command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
         throws(MirrorError) -> [TopicImage]
     {
@@ -457,9 +456,9 @@ extension MirrorPlanner {
         }.compactMap { image.topic(named: $0) }
     }
 
-    /// The local topics that were selected for a failback (mirroring back to the original cluster), but do not exist in
-    /// the other cluster. The mirror cannot copy these topics. A topic leaves this list when the operator deletes the
-    /// topic or excludes it from the mirror.
+    /// The selected local topics that a failback cannot copy, because the other cluster lacks them. A failback mirrors
+    /// topics back to this cluster after a failover. A topic stays in this list until the operator deletes the topic or
+    /// excludes it from the mirror.
     package var leftoverTopics: [Identifier] {
         let mirrored = Set(mirror.topics.map(\.id))
         return mirror.definition.leftoverTopicIDs.map { TopicID($0) }.filter {

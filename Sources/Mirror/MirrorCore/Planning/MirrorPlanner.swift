@@ -64,11 +64,11 @@ package struct MirrorPlanner {
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // If the mirror stops copying the topic, save the time up to which the topic's copy is complete. While the
-        // topic was being copied, it used the mirror's shared `cutTime` for this purpose. The shared time will keep
-        // advancing for the other topics, so the topic now needs its own value.
+        // The topics that a mirror is copying share one timestamp, `cutTime`: their copies are complete up to that
+        // time. If the mirror stops copying this topic, save the current timestamp in the topic's own state, because
+        // the shared timestamp will keep advancing.
         //
-        // Skip the phase `logTruncation`, because the copying has not begun in that phase.
+        // The phase `logTruncation` is an exception, because it comes before the copying begins.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -92,9 +92,11 @@ package struct MirrorPlanner {
         return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
-    /// Cancels a planned failover (`--switch`) for all topics if `changes` moves any topic of that failover to the
-    /// phase `failed`. Returns `changes` with the cancellations added. Without the cancellation, the failed topic would
-    /// stay in the source cluster while the other topics moved to this cluster.
+    /// Cancels a planned failover (`--switch`) for all of its topics if `changes` marks any of these topics as failed.
+    /// Returns `changes` with the cancellations added.
+    ///
+    /// Without the cancellation, the failover would be partial: the failed topic would stay in the source cluster, and
+    /// the other topics would move to this cluster.
     private func cancellingSwitchAfterFailure(_ changes: [TopicChange]) -> [TopicChange] {
         let failed = Set(
             changes.filter { MirroredTopicState(configValues: [$0.state.base64])?.phase == .failed }
@@ -124,10 +126,9 @@ package struct MirrorPlanner {
         case .logAlignment where reports.allSatisfy({ $0.sharedEndOffset >= 0 }):
             for index in indexes {
                 topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
-                // The log will be truncated to the last record that both clusters have, and that record can be in the
-                // middle of a transaction. Therefore hide all records from `read_committed` consumers for now. The
-                // records become visible when the mirror has found end offsets at which every transaction is either
-                // fully included or fully excluded.
+                // Hide all records from `read_committed` consumers for now. The log will be truncated to the last
+                // record that both clusters have, and this truncation can split a transaction. The records become
+                // visible again when the mirror has found end offsets that split no transaction.
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
@@ -175,8 +176,8 @@ package struct MirrorPlanner {
     }
 
     private func finishedOffsetsPartitions(_ progress: MirrorProgress) -> Set<Int32> {
-        // Ignore the reports of brokers that have an older revision of the mirror's metadata, because these brokers may
-        // not know the topic's current phase.
+        // Ignore reports from brokers that have not applied the mirror's latest metadata yet. Such a report may refer
+        // to an earlier phase of a mirrored topic.
         Set(
             progress.reports.filter { $0.revision >= mirror.revision }
                 .flatMap(\.finishedOffsetsPartitions))
@@ -188,11 +189,12 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // An operator can run a failover to cancel a failback, which mirrors a topic back to its original cluster.
-        // `keepsOwnRecords` reveals this case: it is true while a failback has not changed the partition's log yet.
+        // Handle the cancellation of a failback (mirroring a topic back to its original cluster). An operator cancels a
+        // failback by running the failover command. The command counts as a cancellation if some partition's log is
+        // still untouched by the failback (`keepsOwnRecords`).
         //
-        // After a cancelled failback, the other cluster still owns the topic. Clear `failoverEpoch`, so that the other
-        // cluster does not mistake this cluster for the new owner. The operator can then start the failback again.
+        // A real failover sets `failoverEpoch` to mark this cluster as the topic's new owner. After a cancellation the
+        // other cluster remains the owner, so clear `failoverEpoch`. The operator can then start the failback again.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }
@@ -205,8 +207,9 @@ package struct MirrorPlanner {
                     "Partition \(index) ended at offset \(end), before the cut at offset "
                     + "\(cut.endOffset). Transactions with records in that range are incomplete."
             }
-            // `end` can be greater than the planned end offset `cut.endOffset`, because the truncation does not split a
-            // record batch that spans that offset.
+            // Replace the planned truncation offset (`cut.endOffset`) with the actual truncation offset (`end`). The
+            // actual offset can be higher: if the planned offset is inside a record batch, the leader keeps the whole
+            // batch.
             cut.stableOffset = cut.stableOffset < cut.endOffset ? min(cut.stableOffset, end) : end
             (cut.endOffset, cut.failoverMarkerCount) = (end, max(0, report.logEndOffset - end))
             cut.logStartOffset = min(cut.logStartOffset, end)
@@ -267,9 +270,9 @@ package struct MirrorPlanner {
         if added > 0 || lowest < Int64(source.highestLeaderEpoch.rawValue) + Self.epochMarginMin {
             result.minLeaderEpoch = Self.leaderEpoch(above: source)
         }
-        // Copy the configs only in the phases in which the mirror copies the topic's records. In a failback, the
-        // partition leaders first verify the records that both clusters share. The retention and compaction settings
-        // must not change until that verification is complete.
+        // Copy the configs only while the mirror is copying the topic's records. Before the copying begins, the
+        // partition leaders may be comparing existing local logs with the source cluster's logs. The retention and
+        // compaction settings must not change during that comparison.
         if let configs, state.phase.isCopying {
             result.configs = configChanges(of: topic.name, to: configs).changes
         }

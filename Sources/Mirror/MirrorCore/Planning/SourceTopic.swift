@@ -43,9 +43,11 @@ package struct SourceTopicConfigs: Equatable, Sendable {
 
     package var isFenced: Bool { SwitchFence { values[$0] } != nil }
 
-    /// The topic's current values of the configs that a planned failover (`--switch`) overwrites to make the topic
-    /// read-only. A value is nil if the topic inherits that config from the broker. All values are nil if the topic is
-    /// already read-only.
+    /// The config values to save before a planned failover (`--switch`). The failover overwrites these configs to make
+    /// the topic read-only.
+    ///
+    /// A value is nil if the topic inherits that config from the broker. All values are nil if the topic is already
+    /// read-only.
     package var configsBeforeFence: [MirroredTopicState.ReplacedConfig] {
         SwitchFence.configNames.map {
             .init(name: $0, value: ownNames.contains($0) && !isFenced ? values[$0] : nil)
@@ -73,10 +75,12 @@ package struct MirrorProgress {
         partitions[PartitionKey(topic, Int32(index))]
     }
 
-    /// Returns the current time, and the time of the mirror's newest failover offsets (the offsets at which a failover
-    /// would end the logs). Both times use the clock of the mirror's coordinator.
+    /// Returns two times, both according to the clock of the broker that coordinates the mirror:
     ///
-    /// - Parameter localTime: The current time, which is used only if the coordinator has not reported its own time.
+    /// - `now` is the current time.
+    /// - `cutTime` is the mirror's latest recovery point: the time up to which a failover would keep the records.
+    ///
+    /// - Parameter localTime: The value to use for `now` if the coordinating broker has not reported its time.
     func coordinatorClock(of mirror: ClusterMirror, localTime: Timestamp)
         -> (now: Timestamp, cutTime: Timestamp?)
     {

@@ -24,11 +24,10 @@ package enum TopicOwnership: Equatable {
     case unrelated
     /// The cluster `source` owns the topic, and the other cluster has a read-only copy.
     case mirroring(source: Site)
-    /// The topic has failed over, and the former source cluster has no records that the failover left behind or that
-    /// were written later.
+    /// The topic has failed over, and the cluster that took it over has all records of the former source cluster.
     case failedOver(Failover)
-    /// The topic has failed over, but the former source cluster has records beyond the failover offsets. The cluster
-    /// that has taken over the topic does not have these records.
+    /// The topic has failed over, but the cluster that took it over lacks the newest records of the former source
+    /// cluster.
     case diverged(Failover)
 
     package enum Site: Sendable {
@@ -54,7 +53,8 @@ package enum TopicOwnership: Equatable {
             (self.logEnds, self.isFenced) = (logEnds, isFenced)
         }
 
-        /// Returns the mirror state if this topic is or was a copy of `other`.
+        /// Returns this topic's mirror state if the topic is mirrored from `other`, or was mirrored from `other` in the
+        /// past. Otherwise returns nil.
         fileprivate func state(asCopyOf other: TopicState) -> MirroredTopicState? {
             guard let state = mirrorState, state.isWellFormed, state.sourceTopicID == other.topicID,
                 state.sourceClusterID == other.clusterID
@@ -67,13 +67,13 @@ package enum TopicOwnership: Equatable {
     package struct Failover: Equatable {
         /// The cluster in which the failover has made the topic writable.
         package let promoted: Site
-        /// The topic's mirror state, as stored in the cluster in which the failover made the topic writable.
+        /// The topic's mirror state in the cluster that has taken over the topic (`promoted`).
         let state: MirroredTopicState
         /// The number of records that only the local cluster has in this topic. The number is computed from offset
         /// ranges.
         package let localWrites: Int64
-        /// The number of offsets in this topic that only the remote cluster has. The local cluster, which executes the
-        /// command, lacks these offsets.
+        /// The number of records in this topic that the remote cluster has and the local cluster lacks. The number is
+        /// computed from offset ranges. The local cluster is the cluster that executes the mirror command.
         package let remoteWrites: Int64
         /// True if the former source is still read-only because of a planned failover (`--switch`).
         let isSourceFenced: Bool
@@ -82,7 +82,7 @@ package enum TopicOwnership: Equatable {
         func sharedEnd(ofPartition index: Int) -> Int64 { state.sharedRange(of: index).end }
     }
 
-    /// The result of a command that makes the local topic a copy of the remote topic.
+    /// The decision whether and how this cluster can start to mirror a topic that already exists in both clusters.
     package enum StartDecision: Equatable {
         /// The local topic is already a copy of the remote topic.
         case keep
@@ -91,8 +91,9 @@ package enum TopicOwnership: Equatable {
         case adoptIfEmpty
         /// The mirror can start after it has truncated the local topic to the records that both clusters share.
         case align(Failover)
-        /// The mirror needs the operator's consent to start, because starting removes records that only the local topic
-        /// has. The brokers save a copy of the removed records on disk, outside the log.
+        /// The mirror can start only with the operator's consent. The local topic has records that the other cluster
+        /// lacks, and starting the mirror removes these records from the log. The brokers keep a separate copy of the
+        /// removed records on disk.
         case requireConsent(Failover)
         /// The command is rejected, because the other cluster already mirrors the topic from this cluster. Mirroring in
         /// both directions would form a cycle.
@@ -145,8 +146,8 @@ package enum TopicOwnership: Equatable {
 
     /// Returns how the mirror must handle a `--start` command, which makes the local topic a copy of the remote topic.
     ///
-    /// - Parameter isConfirmed: True if the operator has agreed that the command removes the records that only the
-    ///   local topic has.
+    /// - Parameter isConfirmed: True if the operator has agreed to remove any records that exist only in the local
+    ///   topic.
     package func start(isConfirmed: Bool) -> StartDecision {
         switch self {
         case .unrelated: return .adoptIfEmpty
@@ -167,9 +168,8 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A negative `failoverEpoch` means that an operator started to mirror the topic back to this cluster, and then
-        // cancelled. In that case, both clusters have the records below `sharedEndOffset`, and only this cluster has
-        // the later records.
+        // A negative `failoverEpoch` means that an operator has cancelled a failback (mirroring the topic back to this
+        // cluster). In that case, the logs of the two clusters are the same only below `sharedEndOffset`.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

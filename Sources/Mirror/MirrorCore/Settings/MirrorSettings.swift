@@ -35,7 +35,8 @@ package struct NamePatterns {
     /// The largest number of patterns in one list.
     private static let countMax = 10_000
 
-    /// The patterns that contain only the characters of a topic name. They are compared literally.
+    /// The patterns that are plain names, consisting only of letters, digits, `.`, `_` and `-`. These patterns must
+    /// match exactly, and are not treated as regular expressions.
     package private(set) var literals: Set<Identifier> = []
     private var compiled: [Compiled] = []
 

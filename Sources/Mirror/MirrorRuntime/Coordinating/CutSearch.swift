@@ -9,36 +9,36 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// One search for the offsets at which a failover would end the mirrored logs. The search has three steps:
+/// One search for the offsets to which a failover would truncate the mirrored logs. The search has three steps:
 ///
-/// 1. Read the source cluster's high watermarks into a `CutAttempt`.
+/// 1. Take a snapshot of the source cluster's high watermarks (`CutAttempt`).
 /// 2. Wait briefly for the mirror to copy the records up to these high watermarks.
-/// 3. Compute the failover offsets with `CutSelection`.
+/// 3. Compute the truncation offsets from the snapshot (`CutSelection`).
 ///
-/// If a partition has not been copied far enough, the mirror's coordinator keeps the `CutAttempt` for a later search
-/// (`CutHistory`).
+/// If a partition is still behind after step 2, the mirror keeps the snapshot in `CutHistory` for a later search.
 final class CutSearch {
     struct Outcome {
         let cut: MirrorCut
-        /// The reason why the search has found no new failover offsets for some topics, or nil if there was no problem.
+        /// The error that occurred during the search, or nil. After an error, the search could not advance some topics'
+        /// failover offsets, which are the offsets at which a failover would end the logs.
         let problem: BackupError?
     }
 
     /// The delay before this search repeats a query. The search repeatedly reads the source cluster's high watermarks,
     /// and repeatedly queries the destination's partition leaders to check how far they have copied.
     private static let pause = Duration.milliseconds(20)
-    /// How long the mirror keeps searching for failover offsets, which are the offsets at which a failover would
-    /// truncate the logs. The search first takes a snapshot of the source cluster's offsets (a `CutAttempt`). It may
-    /// then spend this much time waiting for lagging partitions or taking more snapshots.
+    /// The timeout of one search for the offsets at which a failover would truncate the logs. The timeout starts once
+    /// the search has first read the source cluster's offsets. Until the timeout expires, the search may wait for
+    /// lagging partitions or read the source's offsets again.
     ///
-    /// The timeout is short because one search covers all topics. While the search waits for one lagging topic, no
-    /// topic gets new failover offsets.
+    /// The timeout is short because one search covers all topics, so a single lagging topic delays the result for every
+    /// topic.
     private static let waitTimeout = Duration.seconds(1)
-    /// How long the mirror pipelines its requests for the source cluster's high watermarks (see `PipelinedReadings`).
+    /// How long the mirror keeps pipelining its requests for the source cluster's high watermarks, once it has started
+    /// to do so (see `PipelinedReadings`).
     ///
-    /// The mirror reads the high watermarks repeatedly to determine the order of the source's transactions. If the
-    /// order remains unclear, the mirror cannot choose offsets for a failover. It then turns on pipelining for this
-    /// duration, in order to read the high watermarks more often.
+    /// The mirror samples the high watermarks to infer the order of the source cluster's transactions. If the samples
+    /// leave that order unclear, the mirror starts pipelining to get more frequent samples.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -50,8 +50,8 @@ final class CutSearch {
     /// group coordinators.
     private let reader: OffsetsReader?
     private var completion: ((Result<Outcome, BackupError>) -> Void)?
-    /// The latest reports in which the destination cluster's partition leaders state how far they have copied the
-    /// source partitions.
+    /// How far each source partition has been copied, according to the latest reports from the destination cluster's
+    /// partition leaders.
     private var reports: MirrorProgress
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
     private var logStarts: [TopicPartition: Offset] = [:]
@@ -125,10 +125,12 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Pipeline the requests for the source cluster's high watermarks only until `overlapEndTime`, and only if the
-        // round-trip time to that cluster is long. Ignore the round-trip time in this search's first attempt
-        // (`deadline` is nil). Otherwise pipelining would never start, because the mirror measures the round-trip time
-        // only while it pipelines.
+        // Decide whether to pipeline the requests for the source cluster's high watermarks. Pipelining is allowed only
+        // until `overlapEndTime`, and is useful in two cases:
+        //
+        // - The round-trip time to the source cluster is long.
+        // - This is the first try of this `CutSearch` (`deadline` is nil). The mirror needs to measure the round-trip
+        //   time, and only pipelined requests provide that measurement.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -154,9 +156,9 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // `attempt` needs a fixed number of high watermark responses. It may have fewer, because `orderedReadings`
-            // drops a response if it cannot determine in which order the source brokers executed the requests. Get the
-            // missing responses now, one request at a time.
+            // The search needs a fixed number of high watermark samples, and the concurrent requests may have produced
+            // too few. This happens because `orderedReadings` drops a sample if its order relative to the other samples
+            // is uncertain. Read the missing samples now, one request at a time.
             continueReadings(of: attempt)
         }
     }
@@ -181,9 +183,8 @@ final class CutSearch {
         guard attempt.readingCount < HighWatermarkReadings.readingsPerSearch else {
             return needsConfirmation ? confirm(attempt) : finish(attempt)
         }
-        // ListTransactions shows which producers have no commit or abort marker in flight. Its response can be large,
-        // because it lists all transactional IDs. Therefore send the request only if the source cluster may have new
-        // transactions.
+        // If `needsConfirmation` is false, the source cluster has no new transactions, so skip the ListTransactions
+        // request below. That request is expensive, because its response lists all transactional IDs.
         guard needsConfirmation else {
             return readHighWatermarks(attempt, producersWithoutPendingMarkers: [])
         }
@@ -192,11 +193,11 @@ final class CutSearch {
         }
     }
 
-    /// Verifies that the source cluster's partitions and leaders still match the cached metadata, by querying every
-    /// source broker. Then finishes `attempt`.
+    /// Queries every source broker to verify that the cached list of partitions and leaders is still correct. If so,
+    /// stores `attempt`, which is a snapshot of the source cluster's high watermarks.
     ///
-    /// The high watermarks in `attempt` were requested with the cached metadata. A match proves that they came from the
-    /// current leaders, and that no partition was overlooked.
+    /// The mirror used the cached list to request these high watermarks. With an outdated list, the mirror could have
+    /// queried a former leader or missed a new partition.
     private func confirm(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }

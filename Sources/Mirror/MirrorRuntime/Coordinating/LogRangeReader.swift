@@ -90,13 +90,12 @@ final class LogRangeReader {
         }
     }
 
-    /// Reads one offset for each of `partitions` from the Fetch `responses`, and returns these offsets together with
-    /// the offsets in `listed`. The method reads high watermarks if `spec` is `.latest`, and log start offsets
-    /// otherwise.
+    /// Merges the offsets from Fetch responses with the offsets from ListOffsets responses.
     ///
-    /// - Parameter partitions: The partitions without recent writes. Fetch is a cheap way to read their offsets,
-    ///   because an incremental Fetch response omits unchanged partitions.
-    /// - Parameter listed: The offsets that ListOffsets requests have returned for the other partitions.
+    /// - Parameter spec: `.latest` selects the high watermarks. Any other value selects the log start offsets.
+    /// - Parameter partitions: The partitions to look up in the Fetch `responses`. These partitions have no recent
+    ///   writes. Fetch is cheap for them, because an incremental Fetch response omits unchanged partitions.
+    /// - Parameter listed: The offsets that ListOffsets has returned for the other partitions.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],
         to listed: Offsets

@@ -7,8 +7,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// The requests with which the mirror periodically lists the source cluster's users, quotas and share groups. The
-/// mirror does not copy these entities, but reports those that this cluster lacks.
+/// The methods that periodically list the source cluster's users, quotas and share groups. The mirror does not copy
+/// these entities. It only warns if they are missing from the destination cluster.
 extension MirrorCoordinator {
     /// Reads the lists of the source cluster's SCRAM users, quotas and share groups into `following.clients`. After a
     /// transient error, the previous list is kept. An operator can then still see the lists after the source cluster

@@ -12,10 +12,10 @@ internal import Ports
 /// (`--switch`). A failover cut is a set of offsets, one for each partition, at which a failover can truncate the
 /// mirrored logs without splitting a transaction.
 extension MirrorCoordinator {
-    /// The interval between separate attempts to advance the log start offsets of the mirrored logs.
+    /// The minimum interval between two runs of `advanceLogStarts`.
     ///
-    /// The coordinator normally stores new log start offsets together with new failover offsets (`takeCut`). The
-    /// separate attempts are needed only while `takeCut` keeps failing.
+    /// Normally, `takeCut` advances the log start offsets of the mirrored logs. While `takeCut` keeps failing,
+    /// `advanceLogStarts` advances these offsets instead.
     private static let logStartInterval = Duration.seconds(5)
 
     /// Computes and stores new failover offsets, which are the offsets at which a failover would end the mirrored logs
@@ -69,12 +69,12 @@ extension MirrorCoordinator {
 
     /// Advances the log start offsets of the mirrored partitions toward the source cluster's log start offsets.
     ///
-    /// This method is a fallback. Normally, the coordinator advances the log start offsets whenever it updates the
-    /// offsets at which a failover would end the logs. That update can keep failing for some topics, for example
-    /// because a disk is full.
+    /// This method is a fallback. The mirror coordinator regularly computes where a failover would truncate the logs,
+    /// and normally advances the log start offsets in the same step. However, that step can keep failing for some
+    /// topics, for example because a disk is full.
     ///
-    /// This method ignores its own errors. The coordinator already reports the failing update, and calls this method
-    /// again later.
+    /// Errors in this method are ignored. The coordinator already reports the failure of the regular step, and calls
+    /// this method again later.
     ///
     /// - Parameter then: Receives true if the mirror's metadata has changed.
     private func advanceLogStarts(

@@ -33,9 +33,8 @@ extension MirrorCoordinator {
         var isOffsetsTopicHidden = false
         var clients = SourceClients()
 
-        /// The problems and warnings that the coordinator currently reports. The coordinator collects new messages over
-        /// several requests, while it compares the two clusters' configs and ACLs. It updates this property only after
-        /// the whole comparison has finished.
+        /// The problems and warnings from the mirror's latest comparison of the two clusters' configs and ACLs. A
+        /// comparison takes several requests, and this property keeps its old value until the comparison has finished.
         var reported: (problems: [String], warnings: [String]) = ([], [])
 
         mutating func reportMessages(_ planner: MirrorPlanner) {
@@ -46,7 +45,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// The maximum number of topics that the coordinator creates after one reading of the source cluster's metadata.
+    /// The maximum number of topics that the mirror creates in the destination cluster each time it reads the source
+    /// cluster's metadata.
     private static let newTopicsMax = 50
 
     /// Copies the source cluster's new topics, partitions, configs and ACLs to this cluster. `then` receives true if
@@ -59,9 +59,9 @@ extension MirrorCoordinator {
             if result.error == nil {
                 following.reportMessages(planner)
             } else {
-                // The error may have interrupted the comparison of the two clusters' configs and ACLs. Make that
-                // comparison due again at once, so that a planned failover cannot finish before the differences have
-                // been copied.
+                // The error may have interrupted the copying of the source cluster's configs and ACLs. Reset
+                // `refreshTime`, so that the next call copies them again. Otherwise, a planned failover could finish
+                // while this cluster has outdated configs or ACLs.
                 (following.refreshTime, following.configChanges) = (.zero, [:])
             }
             then(result)
@@ -89,9 +89,10 @@ extension MirrorCoordinator {
         inspect(compared.filter { topics[$0] != nil }, new: new, in: topology) {
             [self] result, unreadable, progress in
             guard let found = result.value else { return then(result.map { _ in false }) }
-            // Fail if the configs of a new topic cannot be read for any reason other than a missing permission. If the
-            // mirror continued without the topic, it would ignore the topic when it computes the offsets to which a
-            // failover truncates the logs. A failover could then split a transaction that has written to the new topic.
+            // Fail if the configs of a new source topic cannot be read. Only an authorization error is tolerated.
+            //
+            // Skipping the topic would be unsafe, because a transaction may have written to both the new topic and a
+            // mirrored topic. A failover would ignore the skipped topic, and could keep only part of that transaction.
             if let name = new.first(where: {
                 found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
             }) {
@@ -133,10 +134,11 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Reads the source topics' current compaction configs, and adds them to the metadata change `cut`.
+    /// Reads the source topics' current compaction configs, and adds them to `cut`.
     ///
-    /// That change advances the offsets at which a failover would truncate the logs, and this cluster compacts the logs
-    /// up to these offsets. With outdated configs, this cluster could compact records that the source cluster keeps.
+    /// `cut` is a metadata update that stores the mirror's progress. The update allows this cluster to compact more of
+    /// the mirrored records. The configs must be current by then, or compaction could remove records that the source
+    /// cluster keeps.
     func addCompactionConfigs(
         to cut: ClusterMirrorChange, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<ClusterMirrorChange>
@@ -145,8 +147,9 @@ extension MirrorCoordinator {
         source.configs(of: topics, keys: MirrorPlanner.compactionConfigs) { result in
             then(
                 result.flatMap { found in
-                    // Ignore TOPIC_AUTHORIZATION_FAILED, so that the failover offsets advance even if the mirror may
-                    // not describe the configs. The periodic comparison of the configs reports the missing permission.
+                    // Ignore TOPIC_AUTHORIZATION_FAILED. The mirror must be able to save its progress (`cut`) even if
+                    // it is not authorized to read the topic configs. The mirror's periodic config check reports the
+                    // missing permission to the operator.
                     if let problem = found.problem,
                         found.errors.values.contains(where: { $0 != .topicAuthorizationFailed })
                     {
@@ -157,13 +160,13 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Collects information about the topics to mirror, and passes three results to `then`:
+    /// Collects information about the topics that are already mirrored (`known`) and the topics to add (`new`). Passes
+    /// three results to `then`:
     ///
-    /// - The source cluster's configs of the topics in `known` and `new`.
-    /// - The topics in `new` that the mirror is not authorized to read. The mirror must not create these topics in this
-    ///   cluster. Otherwise it would wait forever for their records, and the failover offsets of the other topics would
-    ///   stop advancing.
-    /// - The state of the topics in `new` that already exist in this cluster, such as their log end offsets.
+    /// - The source cluster's configs of all these topics.
+    /// - The new topics that the mirror is not authorized to read. The mirror must not add these topics, because it
+    ///   would wait forever for their records and hold up the other topics.
+    /// - The local state, such as the log end offsets, of each new topic that already exists in this cluster.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
         then:
@@ -301,13 +304,12 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Submits independent metadata changes one at a time, so that a rejected change does not block the other changes.
-    /// After the last change, `then` receives the revision of the mirror's metadata.
+    /// Submits independent metadata changes one at a time, and skips a change that is rejected permanently. After the
+    /// last change, `then` receives the revision of the mirror's metadata.
     ///
-    /// After a retriable error or a revision conflict, this method skips the remaining changes and passes the error to
-    /// `then`. The error makes the mirror postpone computing the offsets at which a failover truncates the logs. This
-    /// is necessary because a skipped change may add a topic to the mirror. Offsets that were computed without that
-    /// topic could split a transaction that wrote to it.
+    /// After a retriable error or a revision conflict, the method stops and passes the error to `then`. The caller must
+    /// then postpone computing where a failover would truncate the logs, because a remaining change may add a topic to
+    /// the mirror. Without that topic, a failover could keep only part of a transaction that wrote to several topics.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

@@ -7,16 +7,15 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The description of the mirror that its coordinator contributes to the cluster's health report
-/// (docs/design/health.md).
+/// The methods that report a mirror's state to the cluster's health checks (docs/design/health.md).
 extension MirrorCoordinator {
-    /// Returns the mirror's state for the health report, without sending a request.
+    /// Returns the mirror's state for the health report. This method uses only local data.
     ///
-    /// The mirror's coordinator regularly computes the offsets at which a failover would truncate the logs. The report
-    /// shows how long ago these offsets were computed, and the phase of each topic. This method derives both values
-    /// from the current metadata and the clock, because cached values could make a stuck coordinator look healthy.
+    /// The result includes each topic's `MirrorPhase`. It also shows the age of the recovery point, up to which a
+    /// failover would keep the records. Both values come from the current metadata and the clock, because cached
+    /// values could make a stuck `MirrorCoordinator` look healthy.
     ///
-    /// - Parameter own: The current mirror progress of the shard that runs this coordinator.
+    /// - Parameter own: The copy progress of the mirrored partitions on this event loop.
     func healthData(with own: ClusterMirrorReport) -> MirrorHealthData.Progress? {
         let (context, image) = (manager.context, manager.context.image)
         guard let mirror = image.clusterMirror(name) else { return nil }
@@ -25,11 +24,11 @@ extension MirrorCoordinator {
             broker: context.brokerSettings)
         let progress = MirrorProgress([own] + latestReports) { image.partition($0)?.leaderEpoch }
         var described = planner.describe(progress, localTime: loop.wallTime, listsFailures: false)
-        // Omit the divergence from the list of problems, because the health report has a separate finding for it
-        // (`mirror-diverged`).
+        // `divergenceProblem` reports that the former source cluster has extra records after a failover. Omit this
+        // problem, because the health report has a separate finding for it (`mirror-diverged`).
         described.problems.removeAll { $0 == divergenceProblem }
-        // After all topics have failed over, the problems that the coordinator had while it was copying no longer
-        // matter.
+        // Once all topics have failed over, the mirror copies nothing. Its earlier problems and warnings are then
+        // obsolete. Report only the warning about a source cluster that still accepts writes, if that warning applies.
         if planner.isFinished {
             (described.problems, described.warnings) = (
                 [], [writableSourceWarning].compactMap { $0 }

@@ -15,13 +15,14 @@ internal import Ports
 /// expensive. While the source cluster is idle, the coordinator only checks that the stored offsets are still up to
 /// date.
 extension MirrorCoordinator {
-    /// Advances the time up to which the mirrored logs are known to be complete, provided that the source cluster is
-    /// still idle. The cluster metadata stores this time together with the offsets at which a failover would truncate
-    /// the logs. The offsets stay unchanged.
+    /// Records that the mirrored logs are still up to date, if the source cluster is still idle. Otherwise, this method
+    /// only clears `idleSource`.
+    ///
+    /// The cluster metadata stores the offsets at which a failover would truncate the logs. It also stores the time up
+    /// to which the logs are known to be complete. This method advances only that time.
     ///
     /// The source is idle if the mirror has fetched no change from the mirrored partitions or from the source's
-    /// `__consumer_offsets`. Checking this needs no request to the source cluster. If the source is no longer idle,
-    /// this method only clears `idleSource`.
+    /// `__consumer_offsets`. This check needs no request to the source cluster.
     func renewCutIfIdle(_ planner: MirrorPlanner, then: @escaping () -> Void) {
         guard let idle = idleSource else { return then() }
         let (topics, queryTime) = (planner.mirror.topics, loop.wallTime)
@@ -39,9 +40,9 @@ extension MirrorCoordinator {
             cut.times = cut.times.mapValues { _ in time }
             history.recordUnchanged(of: topics.filter(\.state.phase.isCopying), until: time)
             store(cut, planner) { [self] error in
-                // If the metadata update has failed, stop treating the source cluster as idle. The coordinator then
-                // recomputes and stores the failover offsets as it does for an active source. That code reports the
-                // error if it occurs again.
+                // If the metadata update has failed, stop treating the source cluster as idle. The mirror then tries
+                // another metadata update in `takeCut`. That method reports its failures, so this error need not be
+                // reported here.
                 if error != nil { idleSource = nil }
                 then()
             }
@@ -54,10 +55,12 @@ extension MirrorCoordinator {
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
         guard idle.hasPartitions else { return then(true) }
-        // While the mirror reads the source's `__consumer_offsets`, there is no need to poll the group coordinators.
+        // Do not poll the source cluster's group coordinators if the mirror already reads the group offsets directly
+        // from `__consumer_offsets`.
         //
-        // However, the mirror's saved group offsets may still come from an earlier poll (`hasExactOffsets` is false).
-        // Such offsets can be out of date. In that case, report a change, so that the mirror replaces them.
+        // The mirror may have only just switched from polling to direct reading. In that case, `hasExactOffsets` is
+        // false, and the saved group offsets may be outdated. Report the source as changed, so that the mirror saves
+        // the current offsets.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }

@@ -23,13 +23,14 @@ internal import Telemetry
 /// - The third loop compares each topic that has failed over with the same topic in the source cluster.
 final class MirrorCoordinator {
     private static let idleInterval = Duration.milliseconds(500)
-    /// The polling interval of the coordinator while it waits for one of these events:
+    /// The short polling interval that the mirror coordinator uses in these situations:
     ///
-    /// - A running failover or failback makes progress.
-    /// - A metadata change that the coordinator has submitted to the controller reaches this broker.
+    /// - A failover or failback is in progress.
+    /// - The mirror coordinator has submitted a metadata change to the controller, and the change has not reached this
+    ///   broker yet.
     private static let busyInterval = Duration.milliseconds(30)
-    /// The time for which the coordinator's work may keep failing before the cause is reported. Single failures are
-    /// normal.
+    /// How long the mirror coordinator must keep failing before it reports the error. Brief failures are normal, and
+    /// are not reported.
     private static let failureGracePeriod = Duration.seconds(3)
 
     let name: Identifier
@@ -42,16 +43,15 @@ final class MirrorCoordinator {
     /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// The time until which the mirror pipelines its requests for the source cluster's high watermarks (see
-    /// `PipelinedReadings`).
+    /// The time at which the mirror turns off request pipelining (`PipelinedReadings`).
     ///
-    /// The mirror reads the high watermarks repeatedly to determine the order of the source's transactions. If the
-    /// order remains unclear, the mirror cannot choose offsets for a failover. It then turns on pipelining for a while,
-    /// in order to read the high watermarks more often.
+    /// The mirror polls the source cluster's high watermarks to infer the order of the source's transactions. A
+    /// consistent failover depends on that order. If the order is unclear, the mirror temporarily polls faster, by
+    /// sending each request without waiting for the previous response.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
-    /// The IDs of the source cluster's topics. The coordinator refreshes this set each time it is about to compute new
-    /// failover offsets. A source topic that is not in the set counts as newly created.
+    /// The IDs of the source cluster's topics. The mirror updates this set just before it computes where a failover
+    /// would truncate the logs. A source topic with any other ID counts as newly created.
     var knownTopicIDs: Set<TopicID> = []
     /// The result of the latest check of the former source cluster after a failover. It lists the failed-over topics
     /// that are still writable in the former source cluster, and the topics that have received new records there.
@@ -61,34 +61,35 @@ final class MirrorCoordinator {
     /// the logs. Nil if the source may have changed since the snapshot.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
-    /// The time of the next scheduled update of the mirrored topics' log start offsets, or nil if none is scheduled.
+    /// The time of the next fallback update of the mirrored topics' log start offsets, or nil if no such update is
+    /// scheduled.
     ///
-    /// The coordinator regularly computes the offsets at which a failover would truncate the logs, and normally updates
-    /// the log start offsets in the same step. If that step fails, the coordinator schedules separate updates of the
-    /// log start offsets until the step succeeds again.
+    /// The mirror normally updates the log start offsets each time it computes which records a failover would keep.
+    /// While that computation keeps failing, the mirror uses these fallback updates instead.
     var logStartTime: Instant?
-    /// The time up to which the mirror's most up-to-date topics are known to be complete. In these topics, a failover
-    /// would keep all records that the source cluster committed up to this time.
+    /// The mirror's latest recovery point: a failover would keep all records that the source cluster committed up to
+    /// this time. A lagging topic can have an earlier recovery point.
     ///
-    /// While the source is idle, the coordinator advances this value in memory, but does not write every change to the
-    /// cluster metadata. The metadata can therefore hold an earlier time.
+    /// The cluster metadata also stores the recovery point, but the stored value can be older. While the source is
+    /// idle, the coordinator advances this property without writing every change to the metadata.
     var confirmedCutTime = Timestamp.none
-    /// The reason why the planned failover (`--switch`) cannot finish yet, or nil. The coordinator updates this value
-    /// whenever it stores new failover offsets, which are the offsets to which a failover truncates the mirrored logs.
+    /// The reason why the planned failover (`--switch`) cannot finish yet, or nil.
+    ///
+    /// The mirror's coordinator regularly stores the offsets at which a failover would truncate the mirrored logs. Each
+    /// time, it also updates this value.
     var switchProblem: String?
-    /// The reason why the planned failover (`--switch`) could not make the source cluster's topics read-only or read
-    /// their log end offsets, or nil.
+    /// The error from preparing the source cluster for a planned failover (`--switch`), or nil if there is no error.
+    /// The preparation makes the source topics read-only and reads their log end offsets.
     var fenceProblem: String?
     /// The latest reports from the destination cluster's brokers on the mirror's progress. `advance()` requests these
     /// reports.
     private(set) var latestReports: [ClusterMirrorReport] = []
     private(set) var isClosed = false
-    /// The revision of the mirror's metadata after the coordinator's latest change. The coordinator makes no decision
-    /// until this broker's metadata has reached that revision.
+    /// The revision of the mirror's metadata that contains the last change submitted by this `MirrorCoordinator`. The
+    /// coordinator makes no further decision until the local broker has applied that revision.
     private var submittedRevision: Int64 = -1
     private var roundFailure: (cause: String, since: Instant)?
-    /// The cause of the current failure to read the source cluster's metadata, and the time since which that failure
-    /// has lasted.
+    /// Why the source cluster's metadata cannot be read, and when the reads began to fail.
     private var sourceFailure: (cause: String, since: Instant)?
     private var unfencing: (problem: String?, retryTime: Instant) = (nil, .zero)
     private var failoverProblem: String?
@@ -269,7 +270,8 @@ final class MirrorCoordinator {
         }
     }
 
-    /// Returns true if the coordinator must not rely on cached metadata of the source cluster.
+    /// Returns true if the mirror coordinator must fetch the source cluster's metadata again instead of using its
+    /// cache.
     private func needsCurrentTopology(_ planner: MirrorPlanner) -> Bool {
         !planner.topicsToUnfence.isEmpty
             || planner.mirror.topics.contains { $0.state.phase == .switching }
@@ -288,9 +290,9 @@ final class MirrorCoordinator {
         {
             return then(.success(topology))
         }
-        // Send each Metadata request to a different source broker, because a broker that cannot reach its controller
-        // returns stale metadata. If the previous round failed, the failure handling has already switched to another
-        // broker, so do not switch again.
+        // Send each Metadata request to a different source broker. Always using the same broker would be risky, because
+        // a broker that cannot reach its controller returns stale metadata. After a failure (`roundFailure`), the error
+        // handling has already switched brokers, so do not switch again.
         if roundFailure == nil { source.changeTopologySource() }
         source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
             if let topology = result.value {
@@ -302,7 +304,8 @@ final class MirrorCoordinator {
     }
 
     /// Reads the source cluster's metadata, and copies its new topics, configs and ACLs. Then tries to advance the
-    /// failover offsets. A failover truncates the mirrored logs to these offsets, so that no transaction is split.
+    /// offsets at which a failover would truncate the mirrored logs. These offsets are chosen so that the truncation
+    /// splits no transaction.
     private func readSource(_ planner: MirrorPlanner, roundStart start: Instant) {
         let mirror = planner.mirror
         let needsSource = mirror.topics.contains {

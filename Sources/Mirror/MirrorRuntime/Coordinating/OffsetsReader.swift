@@ -55,9 +55,9 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// This reader counts as caught up once it has read everything that the source cluster wrote to
-    /// `__consumer_offsets` before this time. The value is nil if the reader has caught up in all partitions. The
-    /// mirror waits for the reader to catch up before it chooses the group offsets that a failover would commit.
+    /// The point in time to which this reader must catch up, or nil if the reader has already caught up. To catch up,
+    /// the reader must read everything that the source cluster wrote to `__consumer_offsets` before this time. Only
+    /// then does the mirror choose the group offsets for a failover.
     ///
     /// The time stays fixed while the reader is behind. If the time kept advancing, a reader with a constant lag would
     /// never catch up.
@@ -109,12 +109,13 @@ final class OffsetsReader {
         fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    /// Returns a partition of `__consumer_offsets` in which this reader lags behind, or nil if the reader has caught up
-    /// in all partitions. A partition is ignored once it has been unreadable for `CutSelection.unreadableGracePeriod`.
+    /// Returns a partition of the source cluster's `__consumer_offsets` in which this reader lags behind, or nil if
+    /// there is no such partition. Ignores partitions that have been unreadable for
+    /// `CutSelection.unreadableGracePeriod`.
     ///
-    /// The mirror waits for a nil result before it chooses the group offsets that a failover would commit. A lagging
-    /// reader has not seen the latest non-transactional offset commits. Without the wait, a failover could move the
-    /// consumer groups back to very old offsets.
+    /// The mirror waits for this reader to catch up before it chooses the consumer group offsets for a failover.
+    /// Otherwise the mirror could miss recent non-transactional offset commits, and consumers would resume from very
+    /// old offsets after the failover.
     func findLaggingPartition() -> TopicPartition? {
         var failing: [TopicPartition: Instant] = [:]
         for (partition, target) in targets where target.problem != nil {
@@ -148,11 +149,10 @@ final class OffsetsReader {
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Frees memory by forgetting old, completed transactions.
+    /// Frees memory by discarding completed transactions that the mirror no longer needs.
     ///
-    /// The mirror uses transactions to compute the offsets at which a failover would truncate the logs. For each
-    /// partition, `history` gives the first offset that this computation still needs. Only transactions that end below
-    /// that offset are forgotten.
+    /// For each partition of `__consumer_offsets`, `history` gives the first offset that is still needed. This method
+    /// discards the transactions that end below that offset.
     func forgetTransactions(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position

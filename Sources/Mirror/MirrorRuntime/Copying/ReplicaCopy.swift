@@ -75,10 +75,9 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // Determine whether the mirror still has to check this log for missed tombstones. In a compacted log, an offset
-        // gap can mean that the source cluster removed a tombstone before the mirror copied it. The mirror has already
-        // checked all gaps below the stored failover offset (`mirror.cut.endOffset`), so only a later gap needs a
-        // check.
+        // Determine whether this compacted log has offset gaps that the mirror still has to check. A gap can mean that
+        // the source cluster removed a tombstone before the mirror copied it. The gaps below `mirror.cut.endOffset`
+        // have already been checked.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -108,9 +107,12 @@ final class ReplicaCopy: CopyTarget {
         return end
     }
 
-    /// True if this `ReplicaCopy` should continue its work. The work must not have been abandoned, and this broker must
-    /// still lead the partition in `leaderEpoch`. The topic must also still be in the mirror phase for that work:
-    /// `logAlignment` for comparing the local log with the source's log, or a copying phase for copying records.
+    /// True if this `ReplicaCopy` is still usable. All of these conditions must hold:
+    ///
+    /// - No append to the local log and no read from it has failed (`isAbandoned`).
+    /// - This broker still leads the partition in `leaderEpoch`.
+    /// - The mirrored topic is still in the phase for which this object was created: either copying records, or
+    ///   comparing the local log with the source cluster's log (`logAlignment`).
     var isCurrent: Bool {
         guard !isAbandoned, partition.leader?.leaderEpoch == leaderEpoch,
             let phase = partition.mirror?.topic.phase
@@ -143,15 +145,15 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Decide whether the next fetch reads new records or continues a `TombstoneCheck`, which rereads old records to
-        // look for missed tombstones. The mirror normally alternates between these two kinds of fetches.
+        // Choose the purpose of the next fetch. The mirror normally alternates between fetching new records and
+        // rereading old records to look for missed tombstones (`TombstoneCheck`).
         //
-        // An offset gap in new records can force the check to start over. If this response has gaps, more gaps may
-        // follow, so fetch new records again and postpone the check.
+        // Postpone the tombstone check while the new records have offset gaps. The next records may have gaps too, and
+        // each gap can force the tombstone check to start over.
         isCheckNext = !append.hasGaps
-        // The tombstone check compares local records with the source cluster's records. Make the check skip the offsets
-        // below the local log start offset, because those records are no longer in the local log. End the check if no
-        // offsets remain.
+        // `copy.check` compares local records with the source cluster's records to detect missed tombstones. The local
+        // records below the log start offset no longer exist, so skip these offsets. End the check if no offsets
+        // remain.
         copy.check?.skip(to: partition.log.logStartOffset)
         copy.concludeCheck()
         guard !isAligning else {
@@ -175,10 +177,11 @@ final class ReplicaCopy: CopyTarget {
         }
     }
 
-    /// True if the mirror's source cluster has old, unexpired records that this cluster has already deleted. During a
-    /// failback (mirroring back to the original cluster), the mirror must then copy the whole log again.
+    /// True if this cluster has deleted unexpired records that the source cluster still has. To restore these records,
+    /// a failback (mirroring back to the original cluster) must copy the whole log again.
     ///
-    /// The deleted records count as expired if the oldest remaining local batch is already past the retention time.
+    /// The deleted records preceded the oldest local batch, so they count as expired if that batch is past the
+    /// retention time.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -231,11 +234,11 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // The source cluster's compaction can remove a tombstone before the mirror has copied it. To detect a missed
-        // tombstone, `copy.check` compares the local log with the source's batches in `response`.
+        // Compare the local log with the source cluster's batches in `response`, in order to detect missed tombstones.
+        // The mirror misses a tombstone if compaction removes it from the source log before it is copied.
         //
-        // The comparison resumes at `copy.check.position`. If the local log no longer contains that offset, skip this
-        // response. The next call of `append` moves the position forward to the log start offset.
+        // `copy.check.position` is the next offset to compare. If that offset is below the local log start offset,
+        // ignore this response. The next call of `append` advances `copy.check.position` to the log start offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }
@@ -318,10 +321,11 @@ final class ReplicaCopy: CopyTarget {
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
         guard let sharedEnd, let mirror = partition.mirror else { return }
-        // The command that starts the mirror (`--start`) estimates how far the local log matches the source cluster's
-        // log. It compares only the log end offsets, so it misses different records at the same offsets. Fail if the
-        // logs actually diverge before the estimated offset, unless the operator has agreed to remove the local
-        // records.
+        // Fail if the local log diverges from the source cluster's log earlier than expected, unless the operator has
+        // agreed to remove the diverging local records.
+        //
+        // The expected offset is an estimate from the command that started the mirror (`--start`). The estimate can be
+        // too high, because that command compares only the log end offsets and not the records.
         let expectedEnd = min(partition.log.logEndOffset, Offset(mirror.cut.sharedEndOffset))
         guard start >= expectedEnd || mirror.topic.isConfirmed else {
             report.problem =
@@ -332,13 +336,12 @@ final class ReplicaCopy: CopyTarget {
             return report.isFailed = true
         }
         // Fail if the local log has records that the source cluster lacks, unless the operator has agreed to remove
-        // them. The `--start` command has already checked for such records before it started the mirror, but the
-        // command can miss them in two cases:
+        // them. The mirror's `--start` command has already checked for such records, but it can miss them in two cases:
         //
         // - A producer wrote the records after the command's check.
-        // - A planned failover moved the topic to the other cluster, and the records were written here afterwards. The
-        //   command assumes that the local log has received only transaction markers since a planned failover, and does
-        //   not verify that assumption.
+        // - A planned failover had moved the topic to the other cluster, but a producer still wrote to this cluster.
+        //   The command mistakes these records for transaction markers, because it expects no other writes after a
+        //   planned failover.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

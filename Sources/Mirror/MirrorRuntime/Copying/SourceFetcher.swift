@@ -37,15 +37,16 @@ protocol CopyTarget: AnyObject {
     /// - Parameter response: The source records from `checkOffset` on, which the mirror has fetched for this
     ///   comparison. Empty if the fetch has failed.
     func check(_ response: PartitionCopy.Response)
-    /// Called if the source cluster's log has diverged from the copy: `epoch` ends at `end` in the source, which is
-    /// before the end of the copy (KIP-320).
+    /// Called if the source cluster's log has diverged from the local copy (KIP-320). In the source's log, the leader
+    /// epoch `epoch` ends at the offset `end`, but the local copy has records beyond that offset.
     func sourceDiverged(in epoch: LeaderEpoch, at end: Offset)
     /// Called if the source cluster denies READ on the topic.
     func accessDenied()
 }
 
-/// The driver of a set of `PartitionCopy` state machines. It keeps one Fetch request in flight to each leader of the
-/// source cluster. Confined to one event loop.
+/// Fetches records from a mirror's source cluster, and passes them to each partition's `PartitionCopy` state machine.
+/// The fetcher keeps one Fetch request in flight to each source broker that leads any of these partitions. Use the
+/// fetcher on only one event loop.
 final class SourceFetcher {
     /// The fetch state of one leader of the source cluster.
     private final class Leader {
@@ -66,8 +67,9 @@ final class SourceFetcher {
     }
 
     private static let responseBytesMax = 3 << 20
-    /// The pause after a response of less than `smallResponseBytes`. The pause lets the source collect batches, so that
-    /// the number of requests does not grow with the number of batches.
+    /// The delay before the next fetch after a response that is smaller than `smallResponseBytes`. New batches
+    /// accumulate in the source cluster during the delay, so the mirror does not need a separate Fetch request for each
+    /// batch.
     private static let linger = Duration.milliseconds(25)
     private static let smallResponseBytes = 256 << 10
     private static let retryBackoff = Duration.milliseconds(200)
@@ -76,8 +78,7 @@ final class SourceFetcher {
     /// the interval grows with the number of partitions in the Metadata response.
     private static let refreshIntervals = Duration.seconds(10)...Duration.seconds(60)
     private static let refreshIntervalPerPartition = Duration.milliseconds(60)
-    /// The maximum wait time of a Fetch request, for which the source broker may delay its response if it has no new
-    /// records.
+    /// How long a source broker may delay its Fetch response while it has no new records.
     private static let fetchWait = Duration.milliseconds(500)
 
     /// This fetcher's share of the mirror's throttle, or nil for no limit.
@@ -185,9 +186,10 @@ final class SourceFetcher {
         }
     }
 
-    /// Returns true if the client has opened a connection since the last call. A new connection can mean that a source
-    /// broker has restarted with a different log, so the method makes each partition compare its log with the source
-    /// again.
+    /// Returns true if the mirror has opened a new connection to the source cluster since the last call.
+    ///
+    /// A new connection can mean that a source broker has restarted with a different log. In that case, this method
+    /// requests a new check for log divergence in every partition.
     private func noteNewConnections() -> Bool {
         guard source.admin.connectionCount != connectionCount else { return false }
         connectionCount = source.admin.connectionCount
@@ -234,8 +236,10 @@ final class SourceFetcher {
 
     private func fetch(from leader: Leader, in topology: ClusterTopology) {
         var fetches: [Fetch] = []
-        // Disable long polling if a partition cannot accept records yet, or must still be compared with the source
-        // cluster's log. That partition would otherwise have to wait for the long poll to end before its next fetch.
+        // `mayWait` allows the source broker to delay its response until it has new records (long polling). That delay
+        // also postpones the next Fetch request. Disable long polling if a partition needs another fetch soon:
+        // - The partition is left out of this request, because it cannot accept records yet.
+        // - The mirror is still comparing the partition's log with the source cluster's log.
         var mayWait = true
         for target in leader.targets where target.copy.failure == nil {
             let epoch = topology.partitions[target.copy.partition]?.leaderEpoch ?? LeaderEpoch.none

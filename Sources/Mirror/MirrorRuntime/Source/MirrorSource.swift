@@ -7,7 +7,8 @@ internal import Model
 internal import Ports
 internal import TextFormats
 
-/// The validated definition of a mirror, from which the clients of its source are created.
+/// The validated configuration of a mirror. The mirror uses this configuration to create the clients that connect to
+/// the source cluster.
 struct MirrorSource {
     /// Applies a mirror's client properties, such as the TLS and SASL settings, to a client's configuration. Returns
     /// the warnings about these properties.
@@ -15,9 +16,10 @@ struct MirrorSource {
 
     /// The time limit of a request that transfers no records.
     static let controlTimeout = Duration.seconds(5)
-    /// How long the mirror waits for an unresponsive source broker while it computes new failover offsets (the offsets
-    /// at which a failover would end the logs). After this time, the mirror continues without that broker. The
-    /// partitions that the broker leads get no new failover offsets.
+    /// How long the mirror waits for an unresponsive source broker before it continues without that broker.
+    ///
+    /// The mirror regularly queries the source brokers to compute which records a failover would keep. If a broker does
+    /// not respond within this time, the computation skips the partitions that the broker leads.
     private static let failureTimeout = Duration.seconds(10)
 
     let definition: ClusterMirrorDefinition
@@ -49,8 +51,8 @@ struct MirrorSource {
             warnings = try configure(&client, properties)
             client.bootstrapServers = try ServerAddress.list(servers)
         } catch {
-            // Give the client no addresses, so that it cannot connect without the security settings that have failed to
-            // load.
+            // The properties have failed to load, so the client may lack its security settings. Give the client no
+            // addresses, so that it cannot open an insecure connection.
             client.bootstrapServers = []
             clientProblem = "The mirror's properties cannot be used: \(error)"
         }

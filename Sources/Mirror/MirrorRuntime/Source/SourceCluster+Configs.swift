@@ -25,12 +25,14 @@ extension SourceCluster {
         }
     }
 
-    /// Reads the configs of source topics. If the source cluster itself mirrors or has mirrored a topic, the result can
-    /// also include that topic's mirror state.
+    /// Reads the configs of topics in the source cluster.
     ///
-    /// - Parameters:
-    ///   - keys: The configs to read, or nil for all configs.
-    ///   - includesState: True to read the mirror states too. If `keys` is nil, the mirror states are always read.
+    /// A source topic can itself be the current or former destination of another mirror. This method can also read the
+    /// mirror state (`MirroredTopicState`) of such a topic.
+    ///
+    /// - Parameter keys: The configs to read, or nil for all configs.
+    /// - Parameter includesState: True to read the mirror states too. If `keys` is nil, the mirror states are always
+    ///   read.
     func configs(
         of topics: [Identifier], keys: [String]? = nil, includesState: Bool = false,
         from broker: RequestDestination = .any,
@@ -183,8 +185,8 @@ extension SourceCluster {
                     partition: $0, offset: .zero, lastFetchedEpoch: .none, leaderEpoch: .none)
             }
         fetchPartitions(fetches, in: topology, bytesMax: 1, waitsForRecords: false) { results in
-            // Fail only if a partition has no response. A partition-level error is expected, because offset 0 may have
-            // been deleted.
+            // Fail only if a whole Fetch request has failed, so that some partition has no result. Errors for
+            // individual partitions are expected. For example, the fetch offset 0 may be below the log start offset.
             if let failure = results.failure,
                 fetches.contains(where: { results.values[$0.partition] == nil })
             {

@@ -62,9 +62,9 @@ public struct Explanation: Sendable {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
-        // Choose the finding to name as the cause. Normally this is the finding that determined the state (`first`).
-        // However, that finding may be only a symptom of an error in the cluster. In that case, choose the earliest
-        // finding with the severity `error`.
+        // Choose the finding that the summary names as the cause. Normally this is `first`, the finding that determined
+        // `state`. If `first` is only a symptom of a problem in the cluster, use the first element of `findings` that
+        // has the severity `error`.
         let cause =
             first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")
@@ -87,8 +87,8 @@ public struct Explanation: Sendable {
         if finding.reportsMissingHealthData { return .unverified }
         if finding.isOf(.stalledFollower) { return .lagging }
         guard let check = ProgressCheck(rawValue: finding.check) else {
-            // An error that names no partition concerns a broker or the quorum. Such an error maps to `degraded`. Only
-            // an error that names partitions maps to `unavailable`.
+            // Report `unavailable` only for an error that lists affected partitions. An error without partitions is
+            // about a broker or the metadata quorum, and counts as `degraded`.
             return finding.severity == .error && !finding.partitions.isEmpty
                 ? .unavailable : .degraded
         }

@@ -27,8 +27,8 @@ enum ExplanationChecks {
         var examined = Set(evidence.partitions.map(\.id))
         let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
         if let coordinator = evidence.last.group?.coordinator {
-            // Include every failing partition of __consumer_offsets on the coordinator, because any of these partitions
-            // may store the group.
+            // Also examine all `__consumer_offsets` partitions that have failing requests on the group coordinator's
+            // broker. Any of these partitions could be the partition that stores the group's offsets.
             let failing = observed.observedNodes.filter { $0.id == coordinator }
                 .flatMap(\.failingRequests).map(\.partition)
             examined.formUnion(failing.filter { $0.topic == "__consumer_offsets" })

@@ -70,8 +70,8 @@ extension Admin {
 extension ClientConfiguration {
     /// Returns the configuration of a client that connects only to `address` and does not retry.
     ///
-    /// The timeouts for connecting and for each request are set to twice `operationTimeout`. The client thus waits for
-    /// a slow link until the whole operation times out.
+    /// Only `operationTimeout` limits how long this client waits for a slow server. The connection and request timeouts
+    /// are set to twice that value, so that they never expire first.
     func direct(to address: ServerAddress) -> ClientConfiguration {
         var direct = self
         (direct.bootstrapServers, direct.isDirect) = ([address], true)

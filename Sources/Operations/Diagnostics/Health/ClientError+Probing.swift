@@ -42,11 +42,11 @@ extension ClientError {
 }
 
 extension ClusterDescription {
-    /// True if this description comes from a broker that has had no contact with a controller for several seconds,
-    /// according to the broker's health report.
+    /// True if the broker that sent this DescribeCluster response reports that it has had no contact with a controller
+    /// for several seconds.
     ///
-    /// The value is always false if the description comes from a dedicated controller, whose health report has no
-    /// `metadataAge`, or from Apache Kafka, which sends no health report.
+    /// The value is always false for dedicated controllers and for Apache Kafka servers, because they do not report a
+    /// `metadataAge`.
     var reportsLostContact: Bool {
         healthReport?.isMetadataStale == true && healthReport?.metadataAge != nil
     }

@@ -4,12 +4,14 @@ package import Model
 internal import Platform
 internal import WireMessages
 
-/// The collector of the cluster state that the health checks examine. `martlet status`, `martlet doctor`,
-/// `martlet explain` and the web console all use this collector. If a request for the topics, the quorum or a node's
-/// health data fails, the snapshot contains the error, and the health checks report the missing data.
+/// Collects a snapshot of the cluster's state for the health checks. `martlet status`, `martlet doctor`, `martlet
+/// explain` and the web console all use this inspector.
 ///
-/// The inspector skips the brokers and the quorum if `ClusterProbe` has found them unavailable, so that the inspector
-/// does not wait for further timeouts during an outage.
+/// If a request for the topics, the quorum or a node's health data fails, the inspector stores the error in the
+/// snapshot. The health checks then report the missing data.
+///
+/// `ClusterProbe` first tests whether the brokers and the quorum are available. The inspector does not query an
+/// unavailable broker or quorum, which avoids further timeouts during an outage.
 package struct ClusterInspector: Sendable {
     /// The default time limit for collecting the whole cluster state. A page of the web console waits 30 s for the
     /// result, so this limit is shorter than that.
@@ -73,7 +75,8 @@ package struct ClusterInspector: Sendable {
         return await Result { () async throws(ClientError) in
             try await withTemporaryAdmin(direct, runtime, timeout: timeout) {
                 admin throws(ClientError) in
-                // The connection setup can take longer than the timeout of a single request.
+                // Wait for the connection before running `operation`, because connecting can take longer than the
+                // timeout of a single request.
                 try await admin.waitUntilReachable(within: timeout ?? direct.operationTimeout)
                 return try await operation(admin)
             }
@@ -114,8 +117,8 @@ package struct ClusterInspector: Sendable {
         -> BrokerDetails
     {
         var details = BrokerDetails(reachability: snapshot.reachability[node.id] ?? .notProbed)
-        // Verify that the server at the broker's address really is this broker. A health report already contains the
-        // broker's ID, so only a broker without a report needs a further request.
+        // Verify that the server at the broker's address really is this broker. Skip this request if the server has
+        // already returned a health report, because that report contains the broker ID.
         if [.reachable, .notProbed].contains(details.reachability),
             snapshot.healthReport(of: node.id) == nil
         {
@@ -185,8 +188,8 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Returns the configs of an Apache Kafka broker that hold a replica count, such as `default.replication.factor`.
-    /// The result omits a config that the broker's version lacks.
+    /// Reads the replica count configs, such as `default.replication.factor`, from an Apache Kafka broker. The result
+    /// omits any config that does not exist in the broker's Kafka version.
     private static func replicaSettings(of broker: BrokerID, _ admin: Admin) async
         -> Result<[String: Int], ClientError>
     {
@@ -203,8 +206,9 @@ package struct ClusterInspector: Sendable {
 
     // MARK: Controllers
 
-    /// Requests the health data of the dedicated controllers through a broker. If the quorum is lost, the voters are
-    /// unknown, so the broker queries every dedicated controller that it knows.
+    /// Requests the health data of the dedicated controllers. A broker forwards the request to the controllers. If the
+    /// quorum is lost, the list of voters is unavailable, so the broker forwards the request to all known dedicated
+    /// controllers.
     private func observeControllers(of snapshot: ClusterSnapshot) async -> [BrokerID: NodeResponse]
     {
         let ids = snapshot.healthData.dedicatedControllers
@@ -212,9 +216,11 @@ package struct ClusterInspector: Sendable {
         func all(_ response: NodeResponse) -> [BrokerID: NodeResponse] {
             Dictionary(ids.map { ($0, response) }) { $1 }
         }
-        // Choose a Martlet broker to forward the request to the controllers, because Apache Kafka brokers cannot
-        // forward it. A server that has returned a health report is a Martlet broker. Connect to the address at which
-        // the broker has already responded, because its advertised address may be wrong.
+        // Choose a broker that forwards the request to the controllers. Apache Kafka brokers cannot forward this
+        // request, so consider only brokers that have returned a Martlet health report.
+        //
+        // Connect to the address at which the broker has already responded, because its advertised address may be
+        // wrong.
         let relays = snapshot.views.compactMap { view in
             view.cluster.healthReport.map { (id: $0.brokerID, address: view.address) }
         }.filter { snapshot.healthReport(of: $0.id) != nil }

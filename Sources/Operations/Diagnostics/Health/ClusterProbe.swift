@@ -8,8 +8,8 @@ internal import Platform
 /// DescribeQuorum to the bootstrap servers and to every unfenced broker, in parallel. These are standard requests, so
 /// the check also works against Apache Kafka.
 ///
-/// The check does not share its connections with other clients. A broker forwards some requests to the controller.
-/// While the controller quorum is down, such a request blocks the connection on which it was sent.
+/// The check uses its own connections, because a shared connection could be blocked. While the controller quorum is
+/// down, any request that a broker must forward to the controller blocks its connection.
 ///
 /// A round waits up to the configuration's `operationTimeout` for its first response. `ProbeTimeouts` limits the wait
 /// for the other responses.
@@ -39,7 +39,8 @@ package actor ClusterProbe {
 
     /// The `operationTimeout` for a probe whose user has not chosen a timeout.
     package static let defaultTimeout = Duration.seconds(10)
-    /// The timeout of DescribeQuorum for a broker that already reports that it has no contact with the controller.
+    /// A shorter timeout for DescribeQuorum requests. The probe uses this timeout if the broker has already reported
+    /// that it cannot reach the controller.
     private static let staleBrokerTimeout = Duration.seconds(1)
     /// The maximum age of a DescribeCluster response that still counts as current. If a probe round lasts longer, its
     /// first responses may be outdated.
@@ -251,7 +252,8 @@ package actor ClusterProbe {
         }
     }
 
-    /// Returns `overdue` after `limit`, or as soon as the task is cancelled.
+    /// Sleeps for `limit`, and then returns `.overdue` to signal a timeout. Cancelling the task ends the sleep early,
+    /// with the same result.
     private static func wait(_ limit: Duration) async -> ProbeResponse {
         do { try await Task.sleep(for: limit) } catch { return .overdue }
         return .overdue

@@ -15,8 +15,9 @@ struct ServerResponses: Sendable {
 /// health checks.
 package struct ClusterSnapshot: Sendable {
     package struct Topic: Sendable {
-        /// The topic configs that the health checks examine. A broker returns the stored state `restore.producer.id`
-        /// only if DescribeConfigs names that key.
+        /// The topic configs that the health checks examine. `restore.producer.id` is an internal config that is set
+        /// while a topic is being restored from a backup. DescribeConfigs returns that config only if the request names
+        /// it explicitly.
         static let configKeys = [
             "min.insync.replicas", "unclean.leader.election.enable", "restore.producer.id",
         ]

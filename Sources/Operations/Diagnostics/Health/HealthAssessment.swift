@@ -1,8 +1,8 @@
 internal import ClientRuntime
 package import Health
 
-/// The cluster problems that can keep a tool's command from completing, as found by one health probe. The assessment
-/// separates suspected failures from failures that the controller has confirmed.
+/// The result of one health probe of the cluster. It lists the problems that can block a command-line tool. Suspected
+/// failures are listed separately from the failures that the controller has confirmed.
 package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
     /// errors, so a tool reports these failures only if they persist.

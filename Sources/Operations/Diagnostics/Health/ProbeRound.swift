@@ -117,12 +117,13 @@ package struct ProbeRound: Sendable {
         return snapshot
     }
 
-    /// Returns the result of the DescribeQuorum request to the server `source`.
+    /// Returns the DescribeQuorum result to report, which is normally the result from the server `source`.
     ///
-    /// A standby controller rejects DescribeQuorum even if the quorum is healthy. So if `source` is a controller that
-    /// knows an active controller, its error gives little information about the quorum. In that case, the method looks
-    /// for a server whose request has timed out. If there is such a server, the method returns that timeout error
-    /// instead.
+    /// A standby controller rejects DescribeQuorum even if the quorum is healthy, so its error is not useful. This
+    /// method replaces that error with a timeout error if both of these conditions hold:
+    ///
+    /// - The standby reports that the cluster has an active controller.
+    /// - A request to one of the servers has timed out.
     private func quorumResult(of source: (address: ServerAddress, cluster: ClusterDescription))
         -> Result<QuorumDescription, ClientError>
     {

@@ -37,9 +37,9 @@ public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The scope that covers this subject's whole context.
     var contextScope: Subject { Subject(context: context, name: "") }
 
-    /// The topic whose ACLs apply to this subject (docs/design/schema-registry.md). Subjects `T-key` and `T-value`
-    /// belong to topic `T`, and any other subject to the topic of the same name. Bytes that no topic name may contain
-    /// become `_`.
+    /// The topic whose ACLs apply to this subject (docs/design/schema-registry.md). The subjects `T-key` and `T-value`
+    /// use the ACLs of topic `T`. Any other subject uses the topic with the same name as the subject. Bytes that are
+    /// illegal in a topic name are replaced with `_`.
     var aclTopic: Identifier {
         var bytes = Array(description.utf8)
         if let suffix = ["-key", "-value"].first(where: { name.hasSuffix(Identifier($0)) }),

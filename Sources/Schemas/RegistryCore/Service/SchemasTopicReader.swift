@@ -168,8 +168,9 @@ final class SchemasTopicReader {
             })
     }
 
-    /// Empties the schema store after the schemas topic was truncated, so that the store is rebuilt from the topic. The
-    /// ID of a truncated schema may since have been assigned to another schema.
+    /// Empties the schema store, so that the store is rebuilt from the schemas topic. A rebuild is needed after the
+    /// topic was truncated. The store may still hold a schema that the truncation removed, and that schema's ID may now
+    /// belong to another schema.
     private func rebuildStore() {
         store.state.withLock { $0.removeAll() }
         (nextOffset, hasLoaded) = (.zero, false)

@@ -10,9 +10,10 @@ internal import Synchronization
 /// The last check of the readiness probe `/ready`. It passes once this broker's replicas have caught up far enough that
 /// another broker can be stopped safely, as in a rolling restart (docs/design/health.md).
 ///
-/// After the check has passed once, it always passes, because a broker that falls behind later still serves its
-/// clients. Also, if the check could fail again, all brokers could fall behind and be reported as not ready at the same
-/// time.
+/// After the check has passed once, it never fails again, for two reasons:
+///
+/// - A broker that falls behind later can still serve its clients.
+/// - All brokers could fall behind at the same time, and the cluster would then have no ready broker.
 final class ReplicaCatchUpCheck: Sendable {
     private let node: Node
     private let shard: LoopBound<Shard>

@@ -15,7 +15,8 @@ final class AppendQueue: Sendable {
 
     enum Rejection: Error, Equatable {
         case notLeader
-        /// The batches were encoded with a base offset that Raft has meanwhile assigned to its own control records.
+        /// The base offset of the batches is no longer free. Raft has appended control records at that offset since the
+        /// batches were encoded.
         case offsetTaken
         /// The queue has reached `bytesMax`, or its batches could not be written because the disk is full.
         case full

@@ -42,8 +42,9 @@ extension MetadataStore {
         return try open()
     }
 
-    /// Returns true if the newest snapshot ends after the last synced offset of the metadata log, as after a quorum
-    /// recovery. The snapshot then replaces the log, so corruption in the log does not matter.
+    /// Returns true if the newest snapshot ends beyond the last flushed offset of the metadata log. The snapshot then
+    /// replaces the whole log, so corruption in the log does not matter. For example, such a snapshot is written when
+    /// an operator recovers a lost controller quorum.
     private static func isLogSuperseded(
         _ files: LogStorage.SnapshotStore, on fileSystem: any FileSystem
     ) throws(MetadataStoreError) -> Bool {
@@ -61,11 +62,12 @@ extension MetadataStore {
     /// Creates or removes the marker files that keep this controller from voting after a possible data loss
     /// (docs/design/quorum.md and decision 0146). Call this method before the Raft state machine is created.
     ///
-    /// - `dataLossMarker` means that the controller has lost metadata records. One sign of such a loss is an empty
-    ///   metadata log on a node that has partition logs. Partition logs that were restored from a backup do not count.
-    /// - `newVoterMarker` means that the controller may be new, or may have lost its disk or its stored vote.
+    /// - `dataLossMarker` means that the controller has lost metadata records.
+    /// - `newVoterMarker` means that the controller has no record of its earlier votes. The controller may be new, or
+    ///   it may have lost its disk or its stored vote.
     ///
-    /// - Parameter partitionDirectories: The log directories that hold the node's partitions.
+    /// - Parameter partitionDirectories: The log directories that hold the node's partitions. If the node has
+    ///   partitions but an empty metadata log, it has lost metadata records, unless it was restored from a backup.
     /// - Returns: True if the metadata log is shorter than it was in an earlier run of the node.
     @discardableResult
     package func updateMarkers(
@@ -114,9 +116,9 @@ extension MetadataStore {
     /// Returns true if the metadata log has been rolled back, for example because its directory was restored from an
     /// old disk snapshot.
     ///
-    /// In the high watermark checkpoint of each log directory, a controller records an offset that its metadata log has
-    /// reached. If the metadata log now ends below the highest of these offsets, the log has been rolled back.
-    /// Otherwise, this method saves that highest offset in `checkpointedEnd`.
+    /// A controller saves an offset of its metadata log in the high watermark checkpoint file of each log directory.
+    /// This method finds the highest saved offset. If the metadata log now ends below that offset, the log has been
+    /// rolled back. Otherwise, the method sets `checkpointedEnd` to that offset.
     private func detectRollback(_ partitionDirectories: [String])
         throws(MetadataStoreError) -> Bool
     {

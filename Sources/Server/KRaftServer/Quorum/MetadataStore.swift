@@ -42,11 +42,11 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
-    /// The high watermark that the metadata log had reached before this startup. The checkpoint file of each log
-    /// directory stores such an offset, and this value is the highest of these offsets.
+    /// The high watermark of the metadata log, as checkpointed before this startup. Each log directory has its own
+    /// checkpoint file, and the highest offset in these files is used.
     ///
-    /// The value is zero if the metadata log now ends below that offset, for example because the log was restored from
-    /// an old disk snapshot.
+    /// The value is zero if the metadata log now ends below the checkpointed offset, for example because the log was
+    /// restored from an old disk snapshot.
     var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?
@@ -75,8 +75,8 @@ package final class MetadataStore {
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
                 salvage: salvage,
                 on: fileSystem, now: now)
-            // Clear the partition log's own flag for lost records. The metadata log tracks such a loss in the
-            // `DataLossMarker` file instead.
+            // Clear the flag with which `PartitionLog` marks a loss of records. The metadata log does not use that
+            // flag, because the `DataLossMarker` file serves the same purpose.
             try log.clearLoss()
             // Flush the recovered log, because elections must be based on durable data.
             try log.flush()

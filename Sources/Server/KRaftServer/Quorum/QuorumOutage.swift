@@ -44,7 +44,8 @@ struct QuorumOutage {
                 [.discoverControllers, .recoverQuorum]
             )
         }
-        // A quorum recovery makes a node the only voter, so it cannot help a node that is already the only voter.
+        // If this node is the only voter, do not suggest a disaster recovery of the quorum. That procedure reduces the
+        // quorum to a single voter, so it would not help here.
         guard voters != [own] else {
             return (
                 "\(lead) This node is the only voter, and has not yet stored the result of its election.",

@@ -17,8 +17,9 @@ package enum QuorumProtocol {
     /// fields. The replica ID is in `replicaState` from version 15 on.
     static let fetchVersions: ClosedRange<Int16> = 17...18
     static let fetchSnapshotVersions: ClosedRange<Int16> = 1...1
-    /// The tag of the private Fetch request field that identifies the follower's metadata log by the four-byte checksum
-    /// of its first batch (docs/design/quorum.md). The number is far above the tags that Kafka assigns.
+    /// The tag of a Martlet-specific field in Fetch requests (docs/design/quorum.md). The field identifies the
+    /// follower's metadata log: it contains the four-byte checksum of the log's first batch. The tag number is far
+    /// above the tags that Kafka assigns.
     static let logOriginTag: UInt32 = 0x4d6a
 }
 

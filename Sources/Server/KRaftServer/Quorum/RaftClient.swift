@@ -30,7 +30,7 @@ package final class RaftClient {
     /// True after committed metadata could not be read. The listener then receives no further records.
     private var hasFailed = false
 
-    /// Creates the client and attaches it to `driver`. Call this before the loops run.
+    /// Creates the client and attaches it to `driver`. Call this initializer before the node's event loops start.
     package init(_ driver: RaftDriver) {
         self.driver = LoopBound(driver, on: driver.loop)
         (loop, log) = (driver.node.world.metadataLoop, driver.node.log)
@@ -39,7 +39,7 @@ package final class RaftClient {
         driver.client = WeakLoopBound(self, on: loop)
     }
 
-    /// A copy of the Raft state machine, taken after the latest event that the quorum loop has handled.
+    /// A copy of the Raft state machine. The `RaftDriver` updates the copy after each Raft event.
     package var raft: Raft { status.raft }
 
     /// True if this node has been without a quorum leader for at least `QuorumOutage.reportDelay`.
@@ -52,7 +52,8 @@ package final class RaftClient {
         return max(checkpointedEnd, min(raft.highWatermark ?? .zero, raft.log.durableEnd))
     }
 
-    /// Returns a thread-safe closure that runs `completion` on the metadata loop.
+    /// Wraps `completion` in a closure that any thread can call. The closure runs `completion` on the event loop that
+    /// replays the metadata log.
     func onMetadataLoop<Value: Sendable>(_ completion: @escaping (Value) -> Void)
         -> @Sendable (Value) -> Void
     {
@@ -112,9 +113,9 @@ package final class RaftClient {
         at firstOffset: Offset? = nil
     ) throws(ProposeError) -> Offset {
         precondition(!records.isEmpty, "an append must contain records")
-        // The batches are encoded for a specific base offset. This `while` loop repeats only if a voter set change was
-        // appended at that offset in the meantime. Each voter set change needs at least one Raft commit, so the loop
-        // cannot spin.
+        // Encode the batches for the next free offset, and try to queue them at that offset. The loop repeats only if a
+        // voter set change has taken the offset in the meantime. The loop cannot spin, because voter set changes are
+        // infrequent: each change needs at least one Raft commit.
         while true {
             let base = firstOffset ?? appendQueue.nextOffset
             let (batches, end): ([SharedBytes], Offset)

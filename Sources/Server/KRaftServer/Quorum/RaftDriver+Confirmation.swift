@@ -8,9 +8,11 @@ extension RaftDriver {
     /// The maximum number of callers that may wait for the voters to confirm this node's leadership. Further callers
     /// immediately receive false.
     private static let confirmationWaitersMax = 10_000
-    /// The age at which the voters' last confirmation of this node's leadership is due for renewal. If
-    /// `confirmLeadership` finds an older confirmation, it requests a new confirmation from the voters. The renewal
-    /// starts early, while callers can still use the old confirmation, so that they do not have to wait for the voters.
+    /// The time after which `confirmLeadership` requests a new confirmation from the voters that this node is still the
+    /// leader.
+    ///
+    /// The time is short, so that the renewal starts while the previous confirmation is still usable. Callers then do
+    /// not have to wait for the voters.
     static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {
@@ -19,8 +21,10 @@ extension RaftDriver {
         let completion: (Bool) -> Void
     }
 
-    /// Calls `completion` with true once a majority of the voters has confirmed that this node led `term` at `time` or
-    /// later. Calls it with false if the leadership ends first. `time` must not be in the future.
+    /// Checks that this node is still the leader in `term`. `completion` receives true once a majority of the voters
+    /// has confirmed the leadership. It receives false if the node loses the leadership first.
+    ///
+    /// - Parameter time: Confirmations from before this time do not count. The time must not be in the future.
     package func confirmLeadership(
         in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void
     ) {

@@ -32,8 +32,8 @@ extension RaftDriver {
     private func logFileChecked(exists: Bool) {
         guard !isStopped else { return }
         do throws(LogError) {
-            // Check the file again, because a truncation or a snapshot may have replaced the segment since its path was
-            // read.
+            // If the background check did not find the active segment's file, repeat the check here. The background
+            // check may have used an outdated path, because a truncation or a snapshot can replace the active segment.
             if !exists, areLogFilesSettled { try store.log.checkActiveSegmentFile() }
             scheduleLogFileCheck()
         } catch {

@@ -27,8 +27,8 @@ extension RaftDriver {
         let all: [SnapshotRetention.Snapshot]
     }
 
-    /// Writes a snapshot of the cluster metadata up to `position`. That position must be the end of a batch that this
-    /// driver has already passed to the metadata loop for replay.
+    /// Writes a snapshot of the cluster metadata up to `position`, which must be the end of a batch. This driver must
+    /// already have delivered that batch to the event loop that applies the metadata records.
     ///
     /// - Parameter records: Returns the snapshot's records. Called on the snapshot thread.
     func writeSnapshot(
@@ -38,8 +38,8 @@ extension RaftDriver {
         let id = OffsetAndEpoch(
             offset: position.lastOffset.next, epoch: LeaderEpoch(position.term.rawValue))
         precondition(id.offset <= deliveredEnd, "a snapshot must contain only delivered records")
-        // Skip the snapshot if it is obsolete. A newer snapshot from the leader may have replaced the log since the
-        // metadata loop made this request.
+        // Skip the snapshot if it is obsolete. Since this snapshot was requested, the node may have replaced its log
+        // with a newer snapshot from the leader.
         guard id.offset >= raft.log.start else { return completion(true) }
         let membership = raft.log.voters.membership(before: id.offset)
         let known = raft.log.snapshots

@@ -3,11 +3,13 @@ internal import Model
 internal import Ports
 internal import Raft
 
-/// Measures the disk's sync latency while the Raft timeouts are extended because of slow syncs (decision 0077). An idle
-/// quorum syncs only once a minute, so the timeouts would otherwise stay extended long after the disk has recovered.
+/// The test writes (probes) that detect when a slow disk has become fast again (decision 0077).
 ///
-/// Each measurement, called a probe, rewrites `quorum-state` with unchanged contents. A node with a healthy disk runs
-/// no probes.
+/// Raft extends its timeouts after slow syncs, and shortens them again after fast syncs. An idle quorum syncs only once
+/// a minute. Without probes, the timeouts would stay extended long after the disk has recovered.
+///
+/// A probe rewrites the `quorum-state` file with unchanged contents, and measures how long that takes. A node with a
+/// healthy disk runs no probes.
 extension RaftDriver {
     private static let syncProbeInterval = Duration.milliseconds(500)
 

@@ -27,9 +27,9 @@ package final class RaftDriver {
     /// The maximum number of events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
     static let eventsMax = 10_000
 
-    /// The limit on the total size of the committed batches that have been sent to the metadata event loop, but that
-    /// this loop has not replayed yet. At the limit, `RaftDriver` sends no more batches until the replay has made
-    /// progress.
+    /// The maximum total size in bytes of the committed batches that are waiting to be replayed. `RaftDriver` sends
+    /// committed batches to another event loop, which replays them to update the cluster metadata. At this limit, the
+    /// driver stops sending until the replay has made progress.
     static let unreplayedBytesMax = 8 << 20
     /// How long a stopping leader waits for the other voters to learn of its resignation.
     static let resignationTimeout = Duration.milliseconds(500)
@@ -44,9 +44,11 @@ package final class RaftDriver {
     /// The thread that writes snapshots. It is separate from `flusher`, the thread that syncs the metadata log, so that
     /// a large snapshot does not delay these syncs.
     lazy var snapshotFlusher = node.world.fileSystem.makeFlusher(for: store.logDirectory)
-    /// The `RaftClient` on the metadata loop, to which this driver delivers committed batches and leader changes.
+    /// The `RaftClient` to which this driver delivers committed batches and leader changes. The client runs on the
+    /// event loop that processes the cluster metadata.
     var client: WeakLoopBound<RaftClient>?
-    /// Called on the quorum loop with the new leader and its address, before the metadata loop learns of the change.
+    /// Called with the new leader and its address when the quorum's leader changes. The call runs on the Raft event
+    /// loop, before the metadata event loop is notified of the change.
     package var leaderChanged: ((BrokerID?, QuorumAddress?) -> Void)?
     let appendQueue = AppendQueue()
     let status: SharedQuorumStatus
@@ -133,7 +135,8 @@ package final class RaftDriver {
         handle { raft, now, effects in raft.start(now: now, &effects) }
     }
 
-    /// Reports to the node's health checks that the quorum loop is responsive, now and then once a second.
+    /// Records for the node's health checks that the Raft event loop is responsive. A timer calls this method again
+    /// every second.
     private func recordLiveness() {
         node.health.quorumLoopRan(at: loop.now)
         loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in self?.recordLiveness() }
@@ -184,8 +187,8 @@ package final class RaftDriver {
     private func step(_ event: Event) {
         lastEventTime = loop.now
         event(&raft, lastEventTime, &effects)
-        // If this node has lost the leadership, make that visible to its other event loops before any message announces
-        // the loss to another node.
+        // If this node has lost the quorum leadership, reset `appendQueue` now. The node's other event loops share that
+        // queue. They must see the loss of the leadership before this node announces the loss to other nodes.
         if let activeTerm, query({ !$0.isLeader || $0.term != activeTerm }) {
             self.activeTerm = nil
             appendQueue.reset(term: nil, nextOffset: .zero)
@@ -218,8 +221,8 @@ package final class RaftDriver {
         }
     }
 
-    /// Resigns if this node is the leader, and stops the driver once the quorum no longer needs this replica, or after
-    /// `resignationTimeout`. Then calls `done`.
+    /// Stops the driver, and then calls `done`. If this node is the leader, it first resigns and waits for all voters
+    /// to acknowledge the resignation. It waits for at most `resignationTimeout`.
     package func shutDown(_ done: @escaping () -> Void) {
         var isDone = false
         let finish = { [weak self] in
@@ -319,8 +322,8 @@ package final class RaftDriver {
 
     // MARK: Client notifications
 
-    /// Reads newly committed batches from the metadata log, and posts them to the metadata loop for replay. The
-    /// delivery pauses while at least `unreplayedBytesMax` bytes of posted batches have not been replayed yet.
+    /// Reads newly committed batches from the metadata log, and posts them to the event loop that replays them. The
+    /// delivery pauses while that event loop has a backlog of at least `unreplayedBytesMax` bytes.
     private func deliverCommitted() {
         while let end = raft.highWatermark, deliveredEnd < end, !isStopped,
             unreplayedBytes < Self.unreplayedBytesMax
@@ -339,8 +342,9 @@ package final class RaftDriver {
         }
     }
 
-    /// Records that the metadata loop has replayed `bytes` bytes of committed batches. Resumes the delivery of batches
-    /// if the backlog had paused it.
+    /// Records that the metadata event loop has applied `bytes` more bytes of committed batches. This driver stops
+    /// sending batches to that event loop while too many bytes are waiting to be applied. If the driver had stopped,
+    /// this method lets it continue.
     func batchesReplayed(bytes: Int) {
         let wasPaused = unreplayedBytes >= Self.unreplayedBytesMax
         unreplayedBytes -= bytes

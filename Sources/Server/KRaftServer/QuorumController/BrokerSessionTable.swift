@@ -10,8 +10,8 @@ private import Synchronization
 /// Every response renews the broker's lease, which is the period in which the broker may assume that it still leads its
 /// partitions. The controller must not fence a broker before that lease has expired. Two rules ensure this:
 ///
-/// - The controller removes a broker's cached response before it fences or replaces the broker. It can do so only when
-///   no heartbeat of that broker is queued, so it has seen every lease renewal by then.
+/// - Before the controller fences or replaces a broker, it must handle all queued heartbeats of that broker, because
+///   they may have renewed the lease. The controller then removes the cached response, which stops further renewals.
 /// - A heartbeat can itself request a state change that fences the broker. While such a heartbeat is queued, the event
 ///   loop does not use the broker's cached response.
 package final class BrokerSessionTable: Sendable {
@@ -22,8 +22,7 @@ package final class BrokerSessionTable: Sendable {
         package let reply: BrokerHeartbeatReply
         /// The last committed offset of the metadata log at the time when the controller stored `reply` in this table.
         package let committedOffset: Offset
-        /// The offline log directories that the broker listed in the heartbeat request to which `reply` is the
-        /// response.
+        /// The offline log directories that the broker listed in the corresponding heartbeat request.
         let offlineDirectories: [DirectoryID]
     }
 
@@ -35,8 +34,11 @@ package final class BrokerSessionTable: Sendable {
         /// heartbeat must wait for the controller to handle it.
         fileprivate let requestsChange: Bool
 
-        /// The voters' last confirmation that this controller leads the quorum must not be older than this time.
-        /// Otherwise, the heartbeat response must not extend the broker's right to lead partitions (decision 0010).
+        /// The controller may respond that the broker is unfenced only if the voters have confirmed the controller as
+        /// the quorum leader at or after this time (decision 0010).
+        ///
+        /// The response lets the broker keep leading its partitions, so the response must not come from a controller
+        /// that has been replaced.
         package var confirmationMin: Instant { arrival - ControllerSettings.confirmationAgeMax }
     }
 
@@ -101,9 +103,10 @@ package final class BrokerSessionTable: Sendable {
         }
     }
 
-    /// Stores the controller's response to the heartbeat `request`. The event loop that runs Raft can then serve the
-    /// broker's later heartbeats with the same response, without waiting for the controller. Call this method only
-    /// after the metadata record that unfenced the broker has been committed.
+    /// Caches `grant`, which is the controller's response to the broker heartbeat `request`. While the controller is
+    /// busy, the Raft event loop can send the cached response for the broker's later heartbeats.
+    ///
+    /// Call this method only after the broker's unfencing has been committed to the metadata log.
     func open(_ request: BrokerHeartbeat, _ grant: Grant) {
         update(Key(request)) { $0.grant = grant }
     }

@@ -110,8 +110,8 @@ extension ControllerDriver {
     package func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit? = nil) {
         guard !controller.isActive else { return }
         self.term = term
-        // Start the brokers' session timeouts from the actual time (`loop.clock`) and not from the cached `loop.now`,
-        // because a long replay may precede this call in the same event loop iteration.
+        // Start the brokers' session timeouts from the actual time (`loop.clock`). The cached time (`loop.now`) can be
+        // outdated, because this event loop iteration may already have spent a long time replaying metadata records.
         let first = controller.becomeActive(term: term, now: loop.clock, bootstrap: bootstrap)
         log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
         metrics.activityChanged(controller)
@@ -126,9 +126,9 @@ extension ControllerDriver {
         switch predecessor {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader) where !leader.hasExited:
-            // The previous controller may still be running. It can renew broker leases for up to `confirmationAgeMax`
-            // after the voters last confirmed it as the leader. Therefore treat the previous controller as active until
-            // `confirmationAgeMax` from now (docs/design/replication.md).
+            // Treat the previous controller as active for another `confirmationAgeMax`, because it may still be
+            // running. A controller can keep renewing broker leases for that long after the voters last confirmed its
+            // leadership (docs/design/replication.md).
             controller.previousControllerResigned(
                 at: loop.now + ControllerSettings.confirmationAgeMax)
         case .lost(let leader):
@@ -345,10 +345,9 @@ extension ControllerDriver {
         let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
-            // Always extend the broker's session, even if the controller is overloaded. The Raft thread responds to
-            // heartbeats while the controller is busy, so it may already have responded to this heartbeat. That
-            // response allows the broker to keep leading its partitions for a certain time, and the session must not
-            // expire within that time.
+            // Always extend the broker's session, even if the controller is overloaded. The Raft event loop may already
+            // have responded to this heartbeat on behalf of the busy controller. That response gives the broker a lease
+            // to keep leading its partitions. The session must not expire before that lease does.
             reply = try perform { controller, _ throws(ControllerError) in
                 try controller.heartbeat(request, now: loop.clock)
             }
@@ -385,8 +384,10 @@ extension ControllerDriver {
     }
 
     /// Stores `reply` in the `BrokerSessionTable`, and sends it once the voters have confirmed that this controller is
-    /// still the leader. A response to an unfenced broker renews the broker's lease, which a deposed controller must
-    /// not do (decision 0010).
+    /// still the leader.
+    ///
+    /// The confirmation is needed because a heartbeat response lets an unfenced broker keep leading its partitions. A
+    /// controller that has been replaced must not send such a response (decision 0010).
     private func confirm(
         _ reply: BrokerHeartbeatReply, to heartbeat: BrokerSessionTable.QueuedHeartbeat,
         _ respond: @escaping (HeartbeatOutcome) -> Void

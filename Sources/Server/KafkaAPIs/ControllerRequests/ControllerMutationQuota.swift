@@ -21,7 +21,7 @@ final class ControllerMutationQuota {
     private let burstSeconds: Double
     /// The time at which the request is charged to the quota.
     private let now: Instant
-    /// True if the quota has rejected a mutation of the request.
+    /// True if an operation in this request, such as a topic creation, was rejected because the quota was exceeded.
     private var hasRejected = false
 
     /// Looks up the client's controller mutation quota. Returns nil if no quota applies to the client.
@@ -68,7 +68,10 @@ final class ControllerMutationQuota {
         return true
     }
 
-    /// The throttle time of the response. With a strict quota, the time is zero unless a mutation was rejected.
+    /// The throttle time for the response.
+    ///
+    /// In strict mode (`isStrict`), mutations are rejected while the client is over its quota. In that mode, the
+    /// throttle time is zero if all mutations of this request were accepted.
     var throttleTime: Duration { isStrict && !hasRejected ? .zero : consume(0) }
 
     private func consume(_ partitions: Double) -> Duration {

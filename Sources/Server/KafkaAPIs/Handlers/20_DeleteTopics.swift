@@ -86,8 +86,11 @@ enum DeleteTopicsHandler {
         }
     }
 
-    /// Returns whether the client's request to delete one topic is authorized. As in Kafka, DELETE on the cluster
-    /// permits the deletion of every topic, and DESCRIBE on a topic is enough to learn that the topic does not exist.
+    /// Returns true if the client is authorized to request the deletion of the topic `name`. Two special rules apply,
+    /// as in Kafka:
+    /// - The DELETE permission on the cluster covers every topic.
+    /// - If the topic does not exist, the DESCRIBE permission on the topic is enough. The client then receives an
+    ///   unknown topic error instead of an authorization error.
     private static func isAuthorized(
         toDelete name: Identifier, in image: MetadataImage, _ access: RequestAuthorizer?
     ) -> Bool {

@@ -73,8 +73,10 @@ enum DescribeConfigsHandler {
         return response
     }
 
-    /// Returns the topic's cluster mirror state as a tagged field, if the request contains the tag for that state. A
-    /// mirror in another cluster uses the state to detect a failback or a mirroring cycle (decision 0380).
+    /// Returns the topic's mirroring state as a tagged field for the response. A client requests this state by
+    /// including the same tag in its request. Without that tag, the result is empty.
+    ///
+    /// A mirror in another cluster uses the state to detect a failback or a mirroring cycle (decision 0380).
     private static func mirrorFields(
         of id: TopicID, _ request: DescribeConfigsRequest, _ image: MetadataImage
     ) -> [RawTaggedField] {

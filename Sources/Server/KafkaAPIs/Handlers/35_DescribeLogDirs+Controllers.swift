@@ -21,8 +21,8 @@ extension DescribeLogDirsHandler {
     /// tool still receives the responses of the other controllers.
     private static let controllerTimeout = Duration.milliseconds(1_500)
 
-    /// Requests the health data of the dedicated controllers, and relays it to the client (docs/design/health.md).
-    /// Clients can rarely reach a controller listener themselves.
+    /// Requests the health data of the dedicated controllers, and relays it to the client (docs/design/health.md). The
+    /// broker acts as a relay because most clients cannot reach a controller listener.
     ///
     /// - Parameter subjects: The node IDs of the controllers, separated by commas. If the list is empty, the broker
     ///   queries every voter that is not a registered broker.
@@ -53,8 +53,9 @@ extension DescribeLogDirsHandler {
         }
     }
 
-    /// Returns the address of each voter. A broker that has only `controller.quorum.bootstrap.servers` does not know
-    /// the voters of a static quorum, and uses the registered controllers instead.
+    /// Returns the address of each voter. If `voters` provides no address, returns the addresses of the registered
+    /// controllers instead. This happens if the quorum is static and the broker is configured with only
+    /// `controller.quorum.bootstrap.servers`.
     private static func controllerAddresses(
         _ voters: VoterSet, _ image: MetadataImage, _ node: Node
     )
@@ -75,8 +76,9 @@ extension DescribeLogDirsHandler {
         return addresses
     }
 
-    /// Requests the health data of one controller. The request uses a new connection, so that an expired certificate is
-    /// also detected. Call this method on the metadata loop.
+    /// Requests the health data of one controller. Call this method on the metadata loop.
+    ///
+    /// Each request opens a new connection, because only a new TLS handshake detects an expired certificate.
     private static func observeController(
         _ id: BrokerID, at address: QuorumAddress, from node: Node,
         then completion: @escaping (NodeResponse) -> Void

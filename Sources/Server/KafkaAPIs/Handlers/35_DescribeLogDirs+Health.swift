@@ -19,8 +19,8 @@ extension DescribeLogDirsHandler {
     /// Responds with this node's health data, which the tools and the console evaluate (docs/design/health.md).
     static func describeHealth(_ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
-        // Record that a client has reached this broker's advertised address. The tools send this request only to that
-        // address.
+        // Record that clients can reach this broker at its advertised address. This health request proves it, because
+        // the admin tools send health requests only to advertised addresses.
         shard.context.node.health.recordClient(context.header.clientID)
         let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) { shards in
             shard.observeNode(with: shards) { field in
@@ -40,8 +40,10 @@ extension DescribeLogDirsHandler {
 }
 
 extension Shard {
-    /// The maximum time for which a health request waits for a pending scan of the set-aside store, which keeps records
-    /// that were removed from the logs. The scans run once a second.
+    /// The maximum time that a health request waits for up-to-date data about lost records.
+    ///
+    /// The broker keeps certain records on disk after removing them from their logs, and detects losses by scanning
+    /// these saved records. A health request waits for any pending scan. The scans run once a second.
     private static let scanWaitMax = Duration.milliseconds(1_500)
 
     /// Measures the disk usage, and calls `done` on this shard's loop with the node's health data, encoded as a tagged

@@ -22,8 +22,8 @@ internal import WireMessages
 /// respond in its place. To do so, the handler repeats the controller's previous response to that broker, which
 /// `BrokerSessionTable` stores.
 enum BrokerHeartbeatHandler {
-    /// How long a heartbeat waits for the controller's response. After this time, the quorum's event loop serves the
-    /// heartbeat without the controller, using the session state in the `BrokerSessionTable`.
+    /// How long the handler waits for the controller to respond to a heartbeat. After this time, the handler tries to
+    /// respond in the controller's place, by repeating the controller's previous response (see `BrokerSessionTable`).
     private static let controllerWaitMax = Duration.milliseconds(100)
 
     /// The pending response to one heartbeat. The controller produces a response. If the controller is slow, the event
@@ -68,7 +68,7 @@ enum BrokerHeartbeatHandler {
         }
     }
 
-    /// Passes a heartbeat to the controller. Call this on the metadata loop.
+    /// Passes a heartbeat to the controller. Call this method on the event loop that runs the controller.
     static func handle(
         _ heartbeat: BrokerSessionTable.QueuedHeartbeat, of request: BrokerHeartbeatRequest,
         _ driver: ControllerDriver, completion: @escaping (BrokerHeartbeatResponse) -> Void

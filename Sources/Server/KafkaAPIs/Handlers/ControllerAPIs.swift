@@ -167,11 +167,11 @@ extension RequestScope {
 
 extension ResponseMessage {
     /// True if the response contains NOT_CONTROLLER. That error means that the controller resigned, or could not write
-    /// its log, before it completed the request. The controller returns the error for every valid resource in the
-    /// request.
+    /// its log, before it completed the request.
     ///
-    /// This property examines only the first `ResponseErrors.entriesMax` errors. It misses NOT_CONTROLLER if all of
-    /// these errors are validation errors.
+    /// This property examines only the first `ResponseErrors.entriesMax` errors. That is normally enough, because
+    /// NOT_CONTROLLER is set on every valid item of the request, such as each topic. The property can miss
+    /// NOT_CONTROLLER only if that many invalid items come first.
     fileprivate var reportsNotController: Bool {
         var errors = ResponseErrors()
         collectErrors(into: &errors)

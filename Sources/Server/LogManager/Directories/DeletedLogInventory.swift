@@ -13,8 +13,8 @@ package final class DeletedLogInventory: Sendable {
         case keep
         /// The topic is being undeleted, so its logs are released only if the disk is completely full.
         case keepUnlessFull
-        /// Keep the deleted topic's logs even if the disk is full. This applies while the controller suspends all
-        /// deletions on this broker, which it does after the metadata quorum was lost and recovered.
+        /// Keep the deleted topic's logs even if the disk is full. This case applies while deletions are suspended on
+        /// this broker. The controller suspends deletions after a recovery from the loss of the metadata quorum.
         case hold
         case release
     }
@@ -119,8 +119,8 @@ package final class DeletedLogInventory: Sendable {
             for (index, stored) in entries.enumerated() where stored.entry.reason == .deletedTopic {
                 var entry = stored.entry
                 entry.topicID = entry.topicID ?? Self.recoverTopicID(of: stored, on: fileSystem)
-                // Each log with an unknown topic ID needs a key of its own, because `add` discards an earlier log that
-                // has the same key.
+                // If the log's topic ID is unknown, use a placeholder ID in the log's key. Each placeholder must be
+                // unique, because `add` replaces any existing log with the same key.
                 let placeholder = TopicID(UUID(high: 0, low: .max - UInt64(index)))
                 add(
                     DeletedLog(
@@ -147,8 +147,11 @@ package final class DeletedLogInventory: Sendable {
         return others
     }
 
-    /// Reads the topic ID of a retained log from its `partition.metadata`, for an entry whose `entry.properties` is
-    /// unreadable or has an unknown version. Returns nil if that file does not have the ID of the deleted topic.
+    /// Reads a deleted topic's ID from the log's `partition.metadata` file. Returns nil if the file is unreadable, or
+    /// if the ID in the file has changed since the deletion.
+    ///
+    /// The ID normally comes from the deleted log's `entry.properties` file. This method is the fallback if
+    /// `entry.properties` is unreadable or has an unknown version.
     private static func recoverTopicID(
         of stored: SetAsideStore.StoredEntry, on fileSystem: any FileSystem
     ) -> TopicID? {
@@ -158,14 +161,18 @@ package final class DeletedLogInventory: Sendable {
         } catch {
             return nil
         }
-        // An unfinished undeletion leaves the ID of the new topic in the file. The entry's name is derived from the ID
-        // of the deleted topic, so the name shows whether the file still has that ID.
+        // Check that `id` is the deleted topic's original ID. An interrupted restore of the topic may have written a
+        // new topic ID to `partition.metadata`.
+        //
+        // The ID of `stored.entry` is derived from the original topic ID. An entry that is built from `id` must
+        // therefore have the same entry ID.
         guard let id else { return nil }
         let expected = newEntry(for: stored.entry.partition, topicID: id, at: stored.entry.time)
         return expected.id == stored.entry.id ? id : nil
     }
 
-    /// Returns the description under which the log of a deleted topic is moved into the store.
+    /// Creates the `SetAsideEntry` for a log of a deleted topic. The entry describes the log in the set-aside store,
+    /// which is the area on disk that keeps removed logs.
     private static func newEntry(
         for name: TopicPartition, topicID: TopicID, at time: Timestamp
     ) -> SetAsideEntry {

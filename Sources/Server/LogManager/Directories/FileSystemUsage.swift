@@ -7,9 +7,10 @@ package struct FileSystemUsage: Equatable, Sendable {
     /// files the node deletes.
     enum Pressure: Comparable {
         case ample
-        /// The node removes the files that it can lose without harm:
+        /// Free space is low. The node deletes these dispensable files:
+        ///
         /// - deleted segments and deleted logs that are waiting for `file.delete.delay.ms`
-        /// - safety copies of records that were removed from a log (set-aside entries), if the removal lost no data
+        /// - saved copies of removed records, if these copies are kept only for diagnosis
         /// - local segments that are also in tiered storage
         case low
         /// The node removes all files that it can lose without harm, as for the case `low` above. It also removes the

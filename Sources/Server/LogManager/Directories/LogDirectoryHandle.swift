@@ -23,8 +23,8 @@ package final class LogDirectoryHandle: Sendable {
     package let background: any Flusher
     /// The threads for compaction, scrubbing and repair.
     package let cleanerThreads: CleanerThreadPool
-    /// The journal, which makes small appends durable. Without a journal, every append becomes durable through a sync
-    /// of its segment.
+    /// The directory's write-ahead journal: a file that all logs in the directory share in order to make small appends
+    /// durable. If the value is nil, each log makes its appends durable by syncing its own segment file.
     package let journal: Journal?
     let writeBack: WriteBackScheduler
     /// The logs of deleted topics that this directory retains.
@@ -153,8 +153,8 @@ package final class LogDirectoryHandle: Sendable {
         return isNew
     }
 
-    /// Returns true if the disk has enough free space to accept appends, after the directory has allocated its
-    /// emergency space (`reserve`) again.
+    /// Returns true if the disk has enough free space to accept appends. The free space must cover `freeBytesMin`, plus
+    /// the amount that is needed to refill the directory's emergency space (`reserve`).
     package func hasSpaceForAppends(_ usage: FileSystemUsage) -> Bool {
         usage.hasSpace(
             for: Self.freeBytesMin + (reserve?.missingBytes ?? 0),
@@ -249,8 +249,12 @@ package final class LogDirectoryHandle: Sendable {
     /// system.
     private static let diskToJournalRatio: Int64 = 16
 
-    /// Empties the journal, so that it accepts new entries. The previous process's entries must have been replayed and
-    /// synced. On a full disk, the journal stays closed and the directory is marked as full. Blocks on disk I/O.
+    /// Opens the directory's write-ahead journal for new entries. Blocks on disk I/O.
+    ///
+    /// Opening the journal discards its old entries. The caller must first replay these entries into the logs and sync
+    /// the logs.
+    ///
+    /// If the disk is full, the journal stays closed and the directory is marked as full.
     package func openJournal(_ node: Node) throws(LogError) {
         guard let journal, !journal.isOpen, !isOffline else { return }
         let diskBytes: Int64
@@ -267,15 +271,16 @@ package final class LogDirectoryHandle: Sendable {
         } catch {
             guard error.isNoSpace else { throw error }
             if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
-            // The disk is full, but the file of the directory's write-ahead journal must still be created. Each log
-            // will record in its manifest file that it uses this journal. If the journal file were missing at the next
-            // startup, the broker would assume that data was lost.
+            // Ensure that the write-ahead journal's file exists, using reserved disk space because the disk is full.
+            // The logs in this directory will refer to the journal in their manifest files. If the journal's file were
+            // missing at the next startup, the broker would conclude that these logs have lost data.
             guard try !JournalFile.hasHeader(in: path, on: node.world.fileSystem) else { return }
             try withReserve { () throws(LogError) in try emptyClosedJournal(node) }
         }
     }
 
-    /// Empties or creates the journal's file if the journal is not open. Blocks on disk I/O.
+    /// Empties the file of the write-ahead journal, or creates the file if it is missing. Does nothing while the
+    /// journal is open. Blocks on disk I/O.
     func emptyClosedJournal(_ node: Node) throws(LogError) {
         guard journal?.isOpen == false else { return }
         try JournalFile.releaseAllGroups(

@@ -13,8 +13,8 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int)
     /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     func begin(_ round: MaintenanceRound)
-    /// Immediately removes the files that are waiting for `file.delete.delay.ms`, in each log directory that is low on
-    /// space.
+    /// Frees space in each log directory that is low on space. The method immediately removes the files that are
+    /// scheduled for deletion, without waiting for `file.delete.delay.ms`.
     func endDeleteDelays()
     /// Starts the maintenance passes that close files on all shards, if file descriptors are scarce.
     func releaseDescriptorsIfDue()

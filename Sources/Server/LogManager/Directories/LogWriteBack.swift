@@ -23,8 +23,8 @@ package final class LogWriteBack {
         let log: PartitionLog
         var retainsJournal = false
         var isUrgent = false
-        /// The completion handlers of the checkpoint requests that wait for this flush. A checkpoint lets log recovery
-        /// skip the validation of the flushed records after a crash. The list is empty if no checkpoint was requested.
+        /// The completion handlers of the requests to advance the log's recovery point. The handlers run when this
+        /// flush has finished. The list is empty if there is no such request.
         var checkpointWaiters: [() -> Void] = []
 
         init(_ id: WriteBackScheduler.EntryID, _ replica: any FlushableReplica) {
@@ -52,8 +52,8 @@ package final class LogWriteBack {
     /// For each log, the flush job that is queued but has not started yet. The job will also flush the batches that are
     /// appended before it starts, so these batches need no job of their own.
     private var waitingJobs: [ObjectIdentifier: Job] = [:]
-    /// The checkpoint job that is currently running for each log. A log has at most one such job at a time. The job
-    /// flushes the log, so that recovery after a crash need not validate the flushed records.
+    /// For each log, the running flush job that advances the log's recovery point. A log has at most one such job at a
+    /// time.
     private var runningCheckpoints: [ObjectIdentifier: Job] = [:]
     private var lastCommit = Instant.zero
 
@@ -91,14 +91,15 @@ package final class LogWriteBack {
         advance()
     }
 
-    /// Checkpoints one log immediately, ahead of the other logs that are queued for a background flush.
+    /// Flushes one log, so that log recovery does not have to validate its records after a crash. This flush has
+    /// priority over the queued background flushes of other logs.
     package func checkpointNow(_ replica: any FlushableReplica, _ done: @escaping () -> Void) {
         addCheckpoint(of: replica, for: .urgent, done)
         advance()
     }
 
-    /// Checkpoints the logs of `replicas`, so that log recovery does not have to validate their records after a crash.
-    /// This method queues a flush only for the logs that have changed.
+    /// Flushes the logs of `replicas` in the background, so that log recovery does not have to validate their records
+    /// after a crash. Unchanged logs are skipped. Calls `done` when all flushes have ended.
     package func checkpoint(_ replicas: [any FlushableReplica], _ done: @escaping () -> Void) {
         var remaining = replicas.count + 1
         let ended = {
@@ -114,8 +115,9 @@ package final class LogWriteBack {
     ) {
         var (rest, began) = (replicas, loop.clock)
         while loop.clock - began <= Self.timeSlice, let replica = rest.popFirst() {
-            // Call `prepareCheckpoint` even for an unchanged log, because that method also checks the log's manifest
-            // file and closes the log's idle file descriptors.
+            // Queue a flush if the log needs it. If the log is unchanged (`needsCheckpoint` is false), still call
+            // `prepareCheckpoint` for its side effects: it checks the log's manifest file and closes idle file
+            // descriptors.
             if replica.log.needsCheckpoint || prepareCheckpoint(of: replica) != nil {
                 addCheckpoint(of: replica, for: .checkpoint, ended)
             } else {
@@ -144,8 +146,8 @@ package final class LogWriteBack {
         return job
     }
 
-    /// Starts the log directory's queued background flushes that should run now, regardless of which event loop has
-    /// queued them. Then sets a timer for the flushes that should run later.
+    /// Starts the log directory's background flushes that are due, and sets a timer for the later flushes. All event
+    /// loops share the directory's flush queue, so this method can also start flushes that another loop has queued.
     func advance(firedTimer: Instant? = nil) {
         let (tails, descriptors) = (
             directory.reserve?.tails, context.node.world.fileSystem.descriptorPressure
@@ -185,8 +187,8 @@ package final class LogWriteBack {
                 ticket.defersManifestWrite = true
                 flushes.append((job, PartitionSyncRequest(job.replica, job.log, ticket)))
             } else if job.retainsJournal, job.log.hasUnsyncedCommits, !directory.isOffline {
-                // The log still has unsynced batches, but no flush could be prepared, because the broker is stopping
-                // and has not finished closing the log. Retry later.
+                // The log still has unsynced batches, but cannot be flushed right now. This happens during a broker
+                // shutdown, while the log is being closed. Retry later.
                 requeue(job, for: .retry)
             } else {
                 finished.append(job)
@@ -213,8 +215,13 @@ package final class LogWriteBack {
         return job.retainsJournal && !directory.isOffline ? job.log.prepareWriteBack() : nil
     }
 
-    /// Prepares a checkpoint of the replica's log, and returns the flush that the checkpoint needs. Returns nil if the
-    /// log needs no flush, if the replica is offline or has left this directory, or if the preparation has failed.
+    /// Prepares to advance the recovery point of the replica's log, and returns a request to sync the necessary files.
+    ///
+    /// Returns nil in these cases:
+    ///
+    /// - No file needs a sync.
+    /// - The replica is offline, or has moved to another log directory.
+    /// - The preparation has failed.
     private func prepareCheckpoint(of replica: any FlushableReplica) -> FlushRequest? {
         guard !directory.isOffline, !replica.isOffline, replica.directory === directory else {
             return nil
@@ -252,9 +259,9 @@ package final class LogWriteBack {
                 continue
             }
             flush.job.replica.flushWriteFailed(.file(failure), in: directory)
-            // The write has failed, so queue the flush for a retry. Complete this log's pending checkpoint requests
-            // now, without waiting for the retry. On a full disk, the retries could keep failing, and waiting for them
-            // would block the periodic checkpoint of all logs.
+            // The write has failed, so queue the flush for a retry. The periodic update of the checkpoint files may be
+            // waiting for this flush (`checkpointWaiters`). Let that update continue now. Otherwise, retries that keep
+            // failing on a full disk would block the update for all logs.
             let waiters = exchange(&flush.job.checkpointWaiters, with: [])
             requeue(flush.job, for: .retry)
             for done in waiters { done() }
@@ -273,8 +280,8 @@ package final class LogWriteBack {
             if PartitionSyncRequest.complete(requests, failure, in: writeBack.directory) {
                 return writeBack.writeManifests(of: jobs)
             }
-            // The sync has failed because one of the logs was deleted or moved in the meantime, which has renamed its
-            // directory. Repeat all of these flushes at once.
+            // The sync has failed because the directory of one log was renamed in the meantime. This happens when a log
+            // is deleted or moved. Retry the flushes of all logs in `jobs` immediately.
             for job in jobs { writeBack.requeue(job, for: .urgent) }
             writeBack.advance()
         }
@@ -342,10 +349,11 @@ package final class LogWriteBack {
 
     /// Removes the jobs whose logs are flushed, or whose directory has failed.
     private func finish(_ finished: [Job]) {
-        // Finishing a flush job allows the journal to discard its copies of the job's batches. If the directory has
-        // failed, these batches may never have been synced to their segments. Close the journal first in that case, so
-        // that it keeps the copies. The thread that detected the failure also closes the journal, but possibly too
-        // late.
+        // If the directory has failed, close its write-ahead journal before finishing the jobs. Otherwise, the journal
+        // could discard its copies of the jobs' batches, although these batches may never have been synced to their
+        // segments.
+        //
+        // The thread that detected the failure also closes the journal, but may not have done so yet.
         if directory.isOffline { directory.journal?.close() }
         for job in finished {
             let key = ObjectIdentifier(job.log)

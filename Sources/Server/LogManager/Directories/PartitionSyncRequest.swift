@@ -64,8 +64,9 @@ package struct PartitionSyncRequest {
             partition.syncFailed(failure, in: directory)
             return
         }
-        // Ignore a successful sync in an offline directory, where an earlier sync may have failed. After a failed sync,
-        // the next sync succeeds without writing the failed pages, so it does not prove durability.
+        // Ignore a successful sync if the directory is offline, because an earlier sync may have failed. After a failed
+        // fsync, the kernel does not try to write the affected pages again. A later fsync can therefore succeed
+        // although the data is not on disk.
         guard !directory.isOffline else { return }
         partition.flushCompleted(ticket, of: log)
     }

@@ -109,9 +109,10 @@ package struct RegistrationFile: Sendable {
         try write([epoch] + (attempt ?? []), directories)
     }
 
-    /// Removes the broker epoch from the file that stores this broker's registration, and syncs the change to disk. The
-    /// file keeps its list of the node's log directories. The next startup can then learn the previous broker epoch
-    /// only from a clean shutdown marker. Blocks on disk I/O.
+    /// Durably removes the broker epoch from this broker's registration file. Only the list of log directories remains
+    /// in the file. Blocks on disk I/O.
+    ///
+    /// After this call, the next startup can find the previous broker epoch only in a clean shutdown marker file.
     ///
     /// - Parameter directories: All directories of the node, including the failed directories.
     package func withdraw(keeping directories: [LogDirectoryHandle]) throws(FileError) {

@@ -38,7 +38,8 @@ final class WriteBackScheduler: Sendable {
 
     init(journal: Journal?) { self.journal = journal }
 
-    /// Registers an event loop's `LogWriteBack`, and returns the number that identifies it in `EntryID.owner`.
+    /// Registers the object that flushes the logs of one event loop. Returns an ID for that event loop, which the
+    /// caller must use as `EntryID.owner` when it queues a flush.
     func register(_ owner: LoopBound<LogWriteBack>) -> Int {
         state.withLock { state in
             if !state.isClosed { state.owners.append(owner) }
@@ -48,9 +49,9 @@ final class WriteBackScheduler: Sendable {
 
     /// Queues a flush of a log. If a flush of the log is already queued, this method adds `reason` to that flush.
     ///
-    /// Before a log writes batches to the write-ahead journal, call this method with the reason `.journaledCommit`. The
-    /// journal has the only durable copy of these batches until the log is flushed. The call makes the journal keep
-    /// every entry that is written from now on, until the flush has succeeded.
+    /// The reason `.journaledCommit` has a second effect: the write-ahead journal keeps all new entries until the flush
+    /// has succeeded. Call this method with that reason before a log writes batches to the journal. Otherwise, the
+    /// journal could discard the only durable copy of these batches.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -68,8 +69,10 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Queues a failed flush again. If the broker is stopping, the flush is not retried. The log's batches then stay in
-    /// the journal, which the next startup replays.
+    /// Queues a failed flush of a log for a retry.
+    ///
+    /// A broker that is stopping does not retry the flush. The log's unflushed batches then stay in the write-ahead
+    /// journal, and the next startup recovers them from there.
     func flushFailed(_ id: EntryID, waitingFor reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             state.queue.flushFailed(id, waitingFor: reason, now: now)
@@ -79,15 +82,15 @@ final class WriteBackScheduler: Sendable {
         }
     }
 
-    /// Starts the flushes that are due.
+    /// Starts the log flushes that are due.
     ///
-    /// - Parameters:
-    ///   - load: The log directory's load, as measured by the calling event loop. `load.lastCommit` is the time at
-    ///     which the directory last began to make appends durable. An outdated `lastCommit` is harmless, because the
-    ///     scheduler uses the latest value that it has received from any event loop.
-    ///   - firedTimer: The deadline of the timer that has triggered this call, or nil if no timer has triggered it.
-    /// - Returns: The time for which the caller must set a timer that calls this method again, or nil if no new timer
-    ///   is needed.
+    /// - Parameter load: The log directory's load, as measured by the calling event loop. `load.lastCommit` is the
+    ///   start time of the directory's latest sync of appended records. The scheduler keeps the newest such time from
+    ///   all event loops, so passing an outdated time is harmless.
+    /// - Parameter firedTimer: The deadline of the timer that has triggered this call, or nil if no timer has triggered
+    ///   it.
+    /// - Returns: The deadline for a new timer, or nil if no new timer is needed. The caller must set the timer, and
+    ///   call this method again when the timer fires.
     func advance(under load: Queue.Load, firedTimer: Instant?, now: Instant) -> Instant? {
         var load = load
         load.pressure = max(load.pressure, journal?.usedFraction ?? 0)

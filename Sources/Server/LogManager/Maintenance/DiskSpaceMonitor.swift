@@ -45,7 +45,8 @@ package final class DiskSpaceMonitor: Sendable {
         }
     }
 
-    /// Starts the periodic measurements. Call this method on the metadata loop.
+    /// Starts the periodic measurements of disk space. Call this method on the event loop that replays the metadata log
+    /// (`metadataLoop`).
     package func start() { scheduleCheck(lowCheckCount: 0) }
 
     /// Called once the logs in `directories` are open. From then on, the monitor may free space in these directories,
@@ -108,8 +109,9 @@ package final class DiskSpaceMonitor: Sendable {
             guard error.isResourceShortage else {
                 return directory.fail(error, log: node.log, notifying: shards[0])
             }
-            // The journal could not be opened for lack of a resource, so the disk is intact and the directory stays
-            // online. Without a journal, each log makes its appends durable by syncing its own files.
+            // A resource shortage, such as too many open files, is not a disk failure, so keep the directory online.
+            // The directory also works without its write-ahead journal: each log then makes its appends durable by
+            // syncing its own files.
             node.log.error("journalOpenFailed", ["directory": directory.path, "cause": error])
         }
     }

@@ -5,11 +5,14 @@ package import Ports
 package import ServerCore
 internal import Telemetry
 
-/// Detects log directories in which a sync is stalled, and moves load away from them until the sync completes. Runs on
-/// the metadata loop. See docs/design/storage.md.
+/// Detects log directories in which a sync is stalled, and moves load away from them until the sync completes
+/// (docs/design/storage.md). Runs on the event loop that replays the metadata log.
 ///
-/// The broker requests to be fenced if all of its online log directories are stalled, or if it is also a controller and
-/// its metadata log is stalled. Otherwise only the replicas in a stalled directory leave their ISRs.
+/// Normally, only the replicas in the stalled directory leave their ISRs. The whole broker requests to be fenced in two
+/// cases:
+///
+/// - All of its online log directories are stalled.
+/// - The broker is also a controller, and its metadata log is stalled.
 ///
 /// A stalled directory stays online, because the stall may be temporary. A sync never counts as successful before it
 /// has returned.

@@ -89,8 +89,8 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Journals
 
-    /// Flushes the logs during shutdown so that all journals become empty. Syncing the open logs is not enough to empty
-    /// a journal, because the journal can also hold unsynced batches of a log that has been deleted.
+    /// Empties the write-ahead journal of each log directory during shutdown, by running all pending log flushes.
+    /// Syncing only the open logs would not be enough, because a journal can also hold batches of a deleted log.
     ///
     /// - Parameter done: Receives the directories whose journal could not be emptied. The next startup must replay
     ///   these journals.
@@ -110,8 +110,8 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Closes each log directory's journal and its scheduler of background flushes, which releases their references to
-    /// the shards.
+    /// Closes the write-ahead journal and the background flush scheduler of each log directory. Closing these objects
+    /// releases their references to the broker's shards (event loops).
     package func closeJournals() {
         for open in directories {
             open.handle.journal?.close()
@@ -251,8 +251,8 @@ package final class LogMaintenanceScheduler {
             .map { (kind: $0, rows: rows($0, of: id, in: gathered.offsets)) }
         // A round that skips a file does not count, because the newer collection may not be written to this directory.
         let isComplete = own.count == kinds.count
-        // Write each checkpoint file in its own work item, so that a queued sync of records waits for only one file. On
-        // a slow disk, waiting for all files would take long enough to be reported as a disk stall.
+        // Write each checkpoint file in a separate task, so that the flusher thread can sync logs between two files. If
+        // a log sync had to wait for all files on a slow disk, the delay would be reported as a disk stall.
         let writer = CheckpointFileWriter(open.directory)
         for file in own.dropLast() { open.handle.flusher.perform { writer.write(file) } }
         open.handle.flusher.perform { [shards] in
@@ -400,8 +400,8 @@ extension Log {
     }
 }
 
-/// The writer of one log directory's checkpoint files, for a single update of these files. It writes no further file
-/// after a failure.
+/// Writes the checkpoint files of one log directory. Each update of these files uses a new instance. If a write fails,
+/// the instance skips the remaining files.
 private final class CheckpointFileWriter: Sendable {
     private let directory: LogDirectory
     private let firstFailure = Mutex<FileError?>(nil)

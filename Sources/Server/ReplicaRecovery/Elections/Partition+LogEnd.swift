@@ -15,8 +15,9 @@ extension Partition {
     /// Returns nil if the replica cannot report these values yet. In that case, the controller repeats its request in
     /// the next heartbeat response.
     package func logEnd(for request: LogEndRequest) -> ReplicaLogEnd? {
-        // The request names a leader epoch in which the partition has no leader. Report the log end offset only once
-        // this replica is in that epoch. In an earlier epoch, the log can still change.
+        // Report the log end offset only once this replica has reached `request.leaderEpoch`. The partition has no
+        // leader in that epoch, so nothing is appended to the log. While the replica is still in an earlier epoch, its
+        // log end offset can change.
         guard !isOffline, assigned.leaderEpoch == request.leaderEpoch else { return nil }
         // A replica outside the ELR may have committed records that it has never synced to disk. The controller can
         // elect that replica because of the reported log end offset, so the replica syncs its log before it reports.
@@ -29,16 +30,16 @@ extension Partition {
     }
 
     /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order. The
-    /// controller compares these values across the replicas to elect a leader. The result omits epochs without records.
+    /// result omits epochs without records. The controller compares the replicas' results to elect a leader.
     ///
     /// Corruption can make a log look longer than it is, because no checksum covers a batch's base offset or leader
-    /// epoch. The result therefore excludes two kinds of suspicious records:
+    /// epoch. This method therefore treats the log as ending before the first suspicious batch. A batch is suspicious
+    /// in two cases:
     ///
-    /// - All records from the first batch whose leader epoch is higher than the partition's current leader epoch.
-    /// - Records at the end of the log that log recovery has marked as unreliable.
-    ///
-    /// Unreliable records do count once the replica has fetched further records after them, because a leader has then
-    /// confirmed the log's end. Excluding confirmed records could let a shorter log win the election.
+    /// - The batch's leader epoch is higher than the partition's current leader epoch.
+    /// - Log recovery has marked the batch as unreliable, and no leader has confirmed the log since then. A leader
+    ///   confirms the log by sending further records. Confirmed batches must count, or a shorter log could win the
+    ///   election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

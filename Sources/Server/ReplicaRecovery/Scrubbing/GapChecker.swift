@@ -20,8 +20,8 @@ internal import Telemetry
 /// The checker handles one partition at a time. It is confined to the shard's event loop.
 final class GapChecker {
     private enum Outcome {
-        /// The offset gaps are legitimate, because the other replica has no record in them that the local log should
-        /// have.
+        /// The comparison with the other replica has found no lost records, so the offset gaps in the local log are
+        /// harmless.
         case confirmed
         case lost(Range<Offset>)
         /// The other replica did not return the records that the comparison needs.
@@ -143,9 +143,9 @@ final class GapChecker {
             }
             let gaps = log.health.unconfirmedGaps.filter { $0.upperBound > other.logStartOffset }
                 .map { max($0.lowerBound, other.logStartOffset)..<$0.upperBound }
-            // If the other replica is in the ISR and its log starts before the local log, the first local segments were
-            // lost. A replica outside the ISR proves no such loss, because that replica may have missed a deletion of
-            // these records.
+            // Check whether the local log has lost its first segments. It has lost them if an in-sync replica has a
+            // lower log start offset. This test does not work for a replica outside the ISR, because such a replica may
+            // still have old records that were deleted on purpose.
             if let first = gaps.first, first.upperBound <= log.logStartOffset,
                 partition.assigned.inSyncReplicas.contains(replica)
             {
@@ -194,8 +194,8 @@ final class GapChecker {
         case .lost(let offsets): markMissing(offsets, in: partition)
         case .unknown: break
         }
-        // Always schedule another attempt. If the log needs no further check, that attempt only removes the partition
-        // from `attemptCounts`.
+        // Schedule another check of this log's offset gaps, whatever the outcome was. If nothing is left to check by
+        // then, the scheduled task only removes the partition from `attemptCounts`.
         let count = attemptCounts[key] ?? 0
         attemptCounts[key] = count + 1
         schedule(after: Self.retryBackoff.doubled(count, upTo: Self.retryBackoffMax)) {
@@ -205,10 +205,11 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // `confirmGaps` records that the log's offset gaps are not caused by lost segments, and the broker then never
-        // checks the gaps again. If the partition has other replicas, skip the call while the log is known to have lost
-        // records. That loss may not be saved on disk yet. After a restart, only another check of the gaps would find
-        // the loss again.
+        // `confirmGaps` marks the log's offset gaps as harmless, so the broker never checks these gaps again.
+        //
+        // Skip that call if the check has found lost records and the partition has other replicas. The offsets of the
+        // lost records (`missingRanges`) may not be saved to disk yet. After a restart, the broker must be able to find
+        // these offsets by checking the gaps again.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

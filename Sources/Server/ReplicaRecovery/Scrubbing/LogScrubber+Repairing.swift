@@ -104,7 +104,8 @@ extension LogScrubber {
             guard let job else {
                 return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
             }
-            // Repairs are not throttled, because the partition has one intact replica fewer until the repair is done.
+            // Do not throttle the repair. The partition has less redundancy while this replica is corrupt, so the
+            // repair should finish quickly.
             let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
                 [weak self] outcome in
                 self?.repairEnded(run, corruption, outcome, isFirstReport: isFirstReport)
@@ -118,8 +119,10 @@ extension LogScrubber {
         }
     }
 
-    /// Handles the outcome of a repair that fetches batches from other replicas. If no replica could supply a batch
-    /// that log recovery has found corrupt, this method tries to correct the header of that batch locally.
+    /// Handles the outcome of an attempt to repair a corrupt batch with data from other replicas.
+    ///
+    /// If the attempt has failed, the method falls back to correcting the batch's header locally. This fallback applies
+    /// only to corruption that was found during log recovery.
     private func repairEnded(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         _ outcome: SegmentRepair.Outcome,

@@ -124,9 +124,11 @@ final class LogScrubber {
         if runs[partition.directory.id] == nil { scrubNext(in: partition.directory) }
     }
 
-    /// Returns the next segment in `directory` in which a read has found corruption. The scrubber checks such segments
-    /// before it continues the regular scrub. The scrubber cannot check data above the checkpointed recovery point, so
-    /// this method requests a checkpoint if the segment has such data.
+    /// Returns the next urgent segment to check in `directory`. A segment is urgent if a read has found corruption in
+    /// it. The scrubber checks urgent segments before all other segments.
+    ///
+    /// The scrubber can check only data below the log's recovery point. If an urgent segment extends beyond that point,
+    /// this method skips the segment for now, and requests a checkpoint to advance the recovery point.
     private func nextUrgent(in directory: LogDirectoryHandle) -> SegmentScrub? {
         for segment in urgent where replicaManager.partitions[segment.key]?.directory === directory
         {

@@ -56,9 +56,10 @@ final class ScrubFindings {
         return corrupt.map(\.segment.baseOffset).sorted()
     }
 
-    /// Updates the metrics that count the corrupt segments and the segments that differ between replicas. While such
-    /// segments are recorded, a timer periodically forgets the segments that no longer exist. Retention, tiering, a
-    /// truncation or the removal of the replica can delete a segment.
+    /// Updates the metrics for the number of corrupt segments and the number of segments that differ between replicas.
+    ///
+    /// A counted segment can later be deleted, for example by retention or a truncation. While any segment is counted,
+    /// this method therefore schedules a timer that removes the deleted segments from the counts.
     private func findingsChanged() {
         metrics.setCorruptSegments(segmentEnds.keys.count { $0.kind == .corrupt })
         metrics.setDifferingSegments(segmentEnds.keys.count { $0.kind == .differing })

@@ -49,8 +49,9 @@ final class SegmentComparison {
     /// Fetches the next batches from the leader and compares them with the local segment.
     func step() {
         guard partition.role == .follower(of: leader) else { return completion(.unknown) }
-        // The log can start inside the segment, for example after DeleteRecords. A fetch below the log start offset
-        // would fail in every scrub round, and the leader would report these failures as a health problem.
+        // Skip the part of the segment that is below the log start offset, for example after DeleteRecords. Fetching
+        // that part from the leader would fail in every comparison, and the leader would report the failed fetches as a
+        // health problem.
         if walk.next < partition.log.logStartOffset {
             walk.skipRanges(below: partition.log.logStartOffset)
             hasSkippedRanges = true

@@ -31,8 +31,8 @@ final class SegmentRepair {
         case lostEpoch
     }
 
-    /// The time for which the repair retries the replicas that return retriable errors. The repair waits for
-    /// `retryBackoff` between two attempts.
+    /// How long the repair keeps retrying when its fetches from other replicas fail with retriable errors. The repair
+    /// waits for `retryBackoff` between two attempts.
     private static let retryTimeout = Duration.seconds(10)
     private static let retryBackoff = Duration.milliseconds(200)
 
@@ -47,7 +47,7 @@ final class SegmentRepair {
     private let reader: ReplicaReader
     /// The deadline for retries, or nil if the last fetch succeeded.
     private var retryDeadline: Instant?
-    /// The reason why the repair has rejected the batches of the last replica that it has tried.
+    /// The reason why the repair could not use the batches from the most recently tried replica.
     private var mismatch: Mismatch?
     private let completion: (Outcome) -> Void
 
@@ -180,9 +180,10 @@ final class SegmentRepair {
                     cause =
                         "the replica may not have the original batches, for example because of compaction"
                 }
-                // The fetched batches contradict the local leader epoch cache, but the cache itself may be wrong. Its
-                // file has no checksum, so it can be corrupt without being noticed. The cache can also lack an epoch,
-                // because log recovery cannot see an epoch that starts in a corrupt part of the log.
+                // `unexpectedEpoch` means that the fetched batches do not match the local leader epoch cache. The cache
+                // itself may be wrong, for two reasons:
+                // - The cache's file has no checksum, so corruption of that file can go unnoticed.
+                // - Log recovery misses an epoch that starts in a corrupt part of the log.
                 if case .unexpectedEpoch = error { repair.mismatch = .lostEpoch }
                 repair.dropSource(by: replica, cause, from: offset)
             }

@@ -24,16 +24,18 @@ struct InterruptedSwaps {
             (contents[directory.id]?.futures ?? []).map { (directory, name: $0.0, path: $0.1) }
         }
         let isComplete = evidence.isComplete(futureLogAt:)
-        // Put the complete future logs first, because only the first future log of a partition is promoted. A partition
-        // can have a second, incomplete future log that a cancelled move has left behind.
+        // A partition can have two future logs: a complete log, and an incomplete log from a cancelled move. The loop
+        // below makes the partition's first future log the current log, so put the complete logs first.
         futures =
             futures.filter { isComplete($0.path) }
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // The partition has no current log. Normally, the broker has renamed that log to `*-delete` because the
-            // future log was complete and was about to replace it. If no `*-delete` log exists, the current log was
-            // lost instead. The future log may not have caught up by then, so mark it as incomplete.
+            // The partition has no current log. There are two possible causes:
+            // - The broker renamed the current log to `*-delete` in order to replace it with the future log. In this
+            //   case, the future log is complete.
+            // - The current log was lost, and no `*-delete` log exists. The future log may lack the latest records, so
+            //   mark it as incomplete.
             if !evidence.hasDeletedLog(forLogAt: path) {
                 try markAsIncomplete(name, at: path)
             }
@@ -41,12 +43,15 @@ struct InterruptedSwaps {
         }
     }
 
-    /// Cleans up after the log replacements that were in progress when the process stopped. A follower replaces its log
-    /// after it has fetched a new copy from the leader (a rebuild). This method moves each replaced log into the
-    /// set-aside store, which keeps removed records for an operator. Call this method after `promoteFutureLogs`.
+    /// Saves the old logs that were replaced just before the previous process stopped. Call this method after
+    /// `promoteFutureLogs`.
     ///
-    /// Returns the paths of the replaced logs. The caller must not remove these paths, although they are named like
-    /// deleted logs.
+    /// A follower can replace its log with a new copy from the leader. The old log must then move to the
+    /// `SetAsideStore`, where an operator can export its records. This method performs the moves that are still
+    /// outstanding.
+    ///
+    /// - Returns: The paths of the old logs. The caller must not remove these paths, although they are named like
+    ///   deleted logs.
     func setAsideRebuiltLogs(_ contents: Contents) -> Set<String> {
         let (evidence, log) = (SwapEvidence(in: contents.values), node.logging.log("storage"))
         var kept: Set<String> = []
@@ -60,8 +65,9 @@ struct InterruptedSwaps {
                     guard let entry else { continue }
                     log.recordsSetAside(entry)
                 } catch {
-                    // Only log the error, because a full disk must not prevent the broker from starting. The replaced
-                    // log stays where it is, and the next startup tries to move it again.
+                    // The old log at `path` could not be moved to the store for removed records, for example because
+                    // the disk is full. This error must not prevent the broker from starting, so only log a warning.
+                    // The next startup retries the move.
                     log.warn("setAsideFailed", ["path": path, "cause": error])
                 }
                 kept.insert(path)
@@ -70,18 +76,20 @@ struct InterruptedSwaps {
         return kept
     }
 
-    /// Returns the paths in `deleted` whose logs can be removed from the disk now.
+    /// Returns the paths in `deleted` that can be removed from the disk now. Each path is a log that is marked for
+    /// deletion.
     ///
-    /// While any log directory is offline, a deleted log is kept if the broker has found no current log for its
-    /// partition. The replica may have been moved to the offline directory, and the deleted log may then be the only
-    /// readable copy on this broker.
+    /// A marked log is kept if a log directory is offline and the broker has found no current log for the same
+    /// partition. In that case, the replica may have been moved to the offline directory. The marked log may then be
+    /// the only readable copy on this broker.
     func removable(_ deleted: [String], _ contents: Contents) -> [String] {
         SwapEvidence(in: contents.values)
             .removable(deleted, areAllDirectoriesReadable: areAllDirectoriesOnline)
     }
 
-    /// Durably records that a future log may lack acknowledged records, because the log from which it was copied
-    /// disappeared before the swap. The controller then prefers the other replicas.
+    /// Durably marks a future log as incomplete. The partition's current log was lost while it was being copied to the
+    /// future log, so the future log may lack acknowledged records. The mark makes the controller prefer other replicas
+    /// in a leader election.
     private func markAsIncomplete(_ name: TopicPartition, at path: String) throws(FileError) {
         do throws(LogError) {
             let future = try PartitionLog.open(

@@ -5,8 +5,9 @@ internal import Telemetry
 extension Log {
     /// Writes a server log message after log recovery has found that a partition may have lost synced records.
     ///
-    /// The message normally has the level `error`. The level is `info` if the only sign of a loss is that the log's
-    /// manifest file was lost, or that the log's journal was not replayed.
+    /// The message has the level `error` if there is evidence of a loss. It has the level `info` if recovery merely
+    /// cannot verify that the log is complete. That happens if the log's manifest file is lost, or if the write-ahead
+    /// journal was not replayed.
     func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
         let report = opened.recoveryReport
         let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(

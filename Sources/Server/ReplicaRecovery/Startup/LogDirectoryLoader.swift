@@ -27,7 +27,7 @@ final class LogDirectoryLoader: Sendable {
         var remaining: RemainingWork
         /// The replayed journals of all log directories.
         var journals: [JournalRecovery] = []
-        /// The log directories whose journal exists and is undamaged.
+        /// The log directories that have an undamaged write-ahead journal.
         var replayedDirectories: Set<DirectoryID> = []
     }
 

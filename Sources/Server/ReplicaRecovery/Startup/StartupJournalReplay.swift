@@ -7,8 +7,9 @@ internal import ServerCore
 internal import Synchronization
 internal import Telemetry
 
-/// The startup step that replays the journals of all log directories, each on its directory's background thread. It
-/// syncs the restored segments, so that the journals can be emptied once the logs are open.
+/// The startup step that replays the write-ahead journal of each log directory. The replay runs on the directory's
+/// background thread. It copies the journal's batches to their segment files and syncs these files, so that a later
+/// step can safely empty the journal.
 final class StartupJournalReplay: Sendable {
     typealias Results = [(directory: LockedLogDirectory, result: Result<JournalRecovery, LogError>)]
 
@@ -50,8 +51,8 @@ final class StartupJournalReplay: Sendable {
         }
     }
 
-    /// Writes the journal's entries to their segments. If the disk is full, this method frees space by shrinking the
-    /// file that reserves disk space for essential writes (`DiskReserve`).
+    /// Writes the batches in the write-ahead journal to their segment files. If the disk is full, this method releases
+    /// reserved disk space (`DiskReserve`) and tries again.
     private func restoreSegments(in directory: LogDirectoryHandle) throws(LogError)
         -> JournalRecovery
     {
@@ -66,9 +67,11 @@ final class StartupJournalReplay: Sendable {
             do throws(LogError) {
                 return try attempt()
             } catch {
-                // If the disk is full, release the disk space that is reserved for writing buffered batches to their
-                // segment files, and try again. The journal replay is allowed to use this space, because it writes the
-                // batches that the previous broker process had buffered.
+                // If the disk is full, release reserved disk space and retry the journal replay.
+                //
+                // The broker reserves this space for writing the batches that it buffers in memory. The replay may use
+                // the space, because the replayed batches are the batches that the broker had buffered before its
+                // restart.
                 guard error.isNoSpace,
                     try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
                 else { throw error }

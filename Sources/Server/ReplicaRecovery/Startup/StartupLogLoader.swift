@@ -339,9 +339,9 @@ package final class StartupLogLoader: Sendable {
     ) {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
-        // If records may have been lost at the end of the log, report their offsets as missing. Skip the report if log
-        // recovery has itself moved committed records out of the log (`setAside`), because recovery has already
-        // reported that loss.
+        // If records may have been lost at the end of the log, report their offsets as missing. Skip this step if log
+        // recovery has removed committed records (see `report.setAside`), because recovery has already reported that
+        // loss.
         if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
@@ -395,8 +395,9 @@ package final class StartupLogLoader: Sendable {
             return state.pendingDirectoryCount == 0 ? state : nil
         }
         guard let done else { return }
-        // Opening a journal discards its entries, including any evidence that a log has lost data. That is safe now,
-        // because all logs are loaded and have recorded any such loss in their manifest files.
+        // Open the write-ahead journals only now that all logs are loaded. Opening a journal discards its old entries,
+        // and these entries can reveal that a log has lost records. By now, each log has recorded any such loss in its
+        // manifest file.
         for open in directories where done.errorMessage == nil {
             do throws(LogError) { try open.handle.openJournal(node) } catch {
                 handleDirectoryFailure(open, error)

@@ -138,9 +138,11 @@ extension DeletedLogRestorer {
         }
     }
 
-    /// Performs the last step of restoring a deleted topic's log. This step waits for the checkpoint files to be
-    /// rewritten with the log's offsets, and does nothing before then. After this step, a restarted broker can open the
-    /// restored log like any other log.
+    /// Finishes restoring the log of a deleted topic. Afterwards, a restarted broker can open the restored log like any
+    /// other log.
+    ///
+    /// The log directory's checkpoint files must first be rewritten with the restored log's offsets. If that has not
+    /// happened yet, the method returns without finishing the restore.
     func finishIfCheckpointed(_ restore: Restore, since round: Int) {
         guard let partition = replicaManager.partitions[restore.target],
             !partition.directory.isOffline

@@ -40,8 +40,9 @@ package struct FetchResponseEncoder: ~Copyable {
     private var isFlexible: Bool { version >= 12 }
     /// True if the response names the current leader and its endpoint after a leader change (KIP-951).
     ///
-    /// The schema has the current leader from v12, but Kafka's brokers set that field only from v16, which adds the
-    /// endpoint. kafka-python uses v12, and stops fetching from a leader for which it has no endpoint.
+    /// Fetch v12 adds the field for the current leader, and v16 adds the leader's endpoint. Like Kafka, this broker
+    /// sends neither field before v16. Sending only the leader could stall kafka-python: that client uses v12, and
+    /// stops fetching if it has no endpoint for the named leader.
     private var includesCurrentLeader: Bool { version >= 16 }
     private var frame: FrameWriter
 

@@ -30,8 +30,9 @@ package final class FutureReplica {
     package let log: PartitionLog
     private unowned let partition: Partition
     private let loop: any EventLoop
-    /// The component that fetches the oldest batches from the leader and adds them to the future log. The value is nil
-    /// if the future log gets all of its batches from this broker's current log.
+    /// The component that rebuilds this replica from the leader. It fills the beginning of the future log with batches
+    /// that it fetches from the leader. The value is nil for a move between log directories, which copies only the
+    /// local log.
     let rebuilder: ReplicaRebuilder?
     private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
@@ -168,9 +169,11 @@ package final class FutureReplica {
 
     // MARK: Fetching from the leader
 
-    /// Appends the leader's batches that begin below `end` to the future log, and schedules the next step of the copy.
-    /// Returns the offset, at most `end`, up to which the future log now has the leader's batches. Returns nil if that
-    /// offset has not advanced.
+    /// Appends batches from the leader to the future log, and schedules the next step of the copy. Ignores the batches
+    /// that begin at or after `end`.
+    ///
+    /// - Returns: The offset that the copy has reached, which is at most `end`. The result is nil if the copy has made
+    ///   no progress.
     func appendFromLeader(_ bytes: SharedBytes, below end: Offset) -> Offset? {
         var copiedEnd: Offset?
         withTargetLog { () throws(LogError) in
@@ -293,8 +296,9 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // If this copy is part of a replica rebuild, fail the rebuild instead of waiting for the corrupt data to be
-        // repaired. The next rebuild attempt will fetch intact copies of the corrupt records from the leader.
+        // If `rebuilder` is set, this follower is building a replacement for its own log. In that case, report a
+        // failure instead of waiting for a repair. The follower will start over, and will then fetch the affected
+        // records from the leader.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }
@@ -325,12 +329,14 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            // Take the future log's directory offline, with one exception: a resource shortage, such as too many open
-            // files, during a rebuild. A rebuild copies the leader's log into the future log, usually in the same
-            // directory as the current log. Taking that directory offline would also take the current log offline.
+            // Take the future log's directory offline, unless both of these conditions hold:
+            // - The error is a resource shortage, such as too many open files.
+            // - The future log is a new copy of the leader's log (`rebuilder` is set). Such a copy usually shares its
+            //   log directory with the current log, so the current log would go offline too.
             if rebuilder == nil || !error.isResourceShortage {
-                // Take the directory offline first, so that the future log is not deleted. If the replacement of the
-                // current log has failed halfway, the future log may be the only log that the next startup finds.
+                // Take the directory offline before calling `reportFailure`, so that the future log is not deleted. The
+                // error may have interrupted the swap of the current log and the future log. In that case, the future
+                // log may be the partition's only log at the next startup.
                 partition.replicaManager.failDirectory(directory, error, partition.name)
             }
             partition.reportFailure(of: rebuilder, in: directory, error)

@@ -64,7 +64,8 @@ final class GroupCommit {
         return queue
     }
 
-    /// Returns the component that runs this loop's background flushes in `directory`.
+    /// Returns the `LogWriteBack` that flushes the logs of `directory` in the background. Each event loop has its own
+    /// instance.
     func writeBack(of directory: LogDirectoryHandle) -> LogWriteBack {
         queue(of: directory).writeBack
     }
@@ -126,8 +127,10 @@ final class GroupCommit {
 
     // MARK: Journaled commits
 
-    /// Submits the new batches of several partitions to the directory's journal. Returns false if the journal is full
-    /// or a log cannot be read. The partitions must then sync their segments.
+    /// Submits the new batches of several partitions to the log directory's write-ahead journal.
+    ///
+    /// - Returns: False if the journal is full or a log cannot be read. In that case, the partitions must make the
+    ///   batches durable by syncing their own segment files.
     private func submit(_ group: [JournaledCommit], bytes: Int, to queue: DirectoryQueue) -> Bool {
         var writer = ByteWriter(capacity: bytes)
         for (partition, log, commit) in group {
@@ -223,9 +226,10 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // The disk had no space for the batches that the log buffers in memory, so mark the directory as full. Do not
-        // free the directory's emergency space (`DiskReserve`) for these batches. They are only allowed to use the
-        // space that `TailBudget` reserves for them, and that space is already used up.
+        // The disk ran out of space while the log was writing its buffered batches, so mark the directory as full.
+        //
+        // Do not free the directory's emergency disk space (`DiskReserve`) for this write. Buffered batches may use
+        // only the disk space that `TailBudget` has reserved for them.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])
@@ -243,9 +247,9 @@ extension Partition: FlushableReplica {
     }
 
     package func manifestSynced(_ sync: ManifestSync) {
-        // This sync of the manifest file may have made a new log start offset durable. If so, notify the partition now.
-        // The next flush would not notify the partition, because that flush would see no change in the durable log
-        // start offset.
+        // DeleteRecords requests wait until their new log start offset is durable. The manifest file stores that
+        // offset, so this sync may have ended the wait. If so, complete the requests now. The next flush would not
+        // complete them, because it would see no further change of the durable log start offset.
         let logStart = log.durableLogStartOffset
         sync.completed()
         if log.durableLogStartOffset > logStart { logStartBecameDurable() }

@@ -13,7 +13,8 @@ package final class LogMaintenance: LogMaintainer {
     /// The number of the last checkpoint round that collected the logs' recovery points.
     package var recoveryRound = 0
     private var isApplyingRetention = false
-    /// The log directories whose logs are currently being checkpointed.
+    /// The log directories in which a periodic flush of the logs is running. That flush advances the logs' recovery
+    /// points.
     private var checkpointing: Set<DirectoryID> = []
     /// The log directories in which a background check for deleted active segment files is running.
     private var checkingSegments: Set<DirectoryID> = []
@@ -134,8 +135,8 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    /// Checkpoints the logs of one directory. Each directory is checkpointed separately, so a hung disk does not delay
-    /// the other directories.
+    /// Flushes the logs of one log directory in the background, so that their recovery points can advance. Each
+    /// directory is flushed separately, so a hung disk does not delay the other directories.
     private func checkpoint(_ partitions: [Partition], in directory: LogDirectoryHandle) {
         let began = context.loop.now
         let writeBack = replicaManager.groupCommit.writeBack(of: directory)
@@ -151,7 +152,8 @@ package final class LogMaintenance: LogMaintainer {
     /// After a retention pass has run for this long, it yields the event loop before it continues with the next
     /// partition.
     private static let maintenanceTimeSlice = Duration.milliseconds(2)
-    /// The first and the longest retry delay of a retention pass that waits for file descriptors.
+    /// The initial and the maximum delay before the broker tries again to apply retention, if too few file descriptors
+    /// are free.
     private static let descriptorBackoff = (
         initial: Duration.milliseconds(2), max: Duration.milliseconds(500)
     )

@@ -42,8 +42,11 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // Reject the batch with a retriable error if appends are blocked. A transaction marker is rejected at once.
-        // Other batches first wait in a queue for the block to end, and are rejected here if their request times out.
+        // Appends are temporarily blocked after a truncation, and while a future log replaces the current log. Reject
+        // the batch with a retriable error during that time.
+        //
+        // An ordinary batch is rejected here only after its request has timed out while waiting for appends to resume.
+        // A transaction marker is rejected without waiting.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
@@ -53,8 +56,9 @@ extension Partition {
                         + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
-        // Only `acks=all` batches may stay in memory without being written to the segment file. Other batches are
-        // acknowledged before they are durable, so they must be written to that file at once to survive `kill -9`.
+        // Allow the log to buffer the batch in memory only for `acks=all`. With other `acks` settings, the producer
+        // does not wait until the batch is durable. Such a batch must be written to the segment file at once, so that
+        // it survives a `kill -9`.
         log.tailBudget = acknowledgement == .all ? tailBudget : nil
         defer { log.tailBudget = nil }
         if let end = part.end { return append(end, of: part, epoch: epoch) }
@@ -162,10 +166,12 @@ extension Partition {
     /// Appends a validated batch. Rejects a batch from a new producer if the memory limit for producer state is
     /// reached.
     ///
-    /// To save a lookup for most batches, this method checks in advance whether the producer is new only if the batch's
-    /// sequence number is 0. For any other sequence number, the log's append fails if the producer is new. If the
-    /// producer is allowed to start at that sequence number and there is memory for its state, the method then calls
-    /// itself again with `isProducerAdmitted` set to true.
+    /// To keep appends fast, this method checks for a new producer in advance only if the batch's sequence number is 0.
+    /// If a new producer starts at another sequence number, the log rejects the batch as out of order. This method then
+    /// checks the memory limit, and retries the append if the broker can accept the producer.
+    ///
+    /// - Parameter isProducerAdmitted: True for that retry. The log then allows a new producer to start at any sequence
+    ///   number.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false

@@ -35,9 +35,10 @@ extension Partition {
         replicaManager.corruptionListener?.watchDamagedRanges(of: key)
     }
 
-    /// True while this replica is outside the ISR and its corrupt ranges are being repaired. The replica must not
-    /// rejoin the ISR until the repair ends. False during a rebuild of the whole log, because the `ReplicaRebuilder`
-    /// then keeps the replica out of the ISR.
+    /// True if this replica must wait for the repair of its corrupt offset ranges before it rejoins the ISR.
+    ///
+    /// This property does not cover a repair that copies the whole log from the leader. During such a repair, the value
+    /// is false, and the `ReplicaRebuilder` keeps the replica out of the ISR instead.
     var isBeingRepaired: Bool {
         !corruptRanges.isEmpty && !assigned.inSyncReplicas.contains(context.nodeID)
             && !log.isRepairedByRebuild && log.health.isBeingRepaired
@@ -94,9 +95,11 @@ extension Partition {
         else {
             return nil
         }
-        // After log recovery, it can be unknown whether an offset gap is due to lost records. Consumers must stop at
-        // such a gap until a comparison with other replicas has ruled out a loss. Compacted topics are exempt, because
-        // gaps are normal in them, and they must stay readable while the other replicas are down.
+        // Log recovery can find an offset gap that might mean lost records. Consumers must not read past such a gap
+        // until a comparison with other replicas shows that no records were lost.
+        //
+        // Consumers of a compacted topic do not stop at gaps. Gaps are normal in such a topic, and the topic must stay
+        // readable while the other replicas are down.
         return log.health.firstUnreadableRange(
             from: offset, isReadCommitted: isReadCommitted,
             stopsAtGaps: isConsumer && settings.cleaning == nil)

@@ -88,12 +88,12 @@ extension Partition {
         fetchWatches.fireFollowers()
     }
 
-    /// Advances the leader's log start offset to a follower's higher log start offset, but only after an unclean
-    /// election (docs/design/replication.md). A leader from such an election can have missed a DeleteRecords request
-    /// that the follower has applied.
+    /// After an unclean election, raises the leader's log start offset to a follower's log start offset
+    /// (docs/design/replication.md). An uncleanly elected leader may have missed a DeleteRecords request that the
+    /// follower has applied.
     ///
-    /// A missed request can affect only records from before the election, so this method deletes only these records. If
-    /// the follower lacks newer records too, it has merely applied retention earlier than the leader.
+    /// This method never deletes records that were written after the election, because a missed request cannot have
+    /// covered them. If the follower has deleted such records, it has only applied retention earlier than the leader.
     func adoptLogStart(ofFollower offset: Offset) {
         guard leader != nil, settings.mayDeleteRecords, !context.isDeletionHeld else { return }
         let history = context.node.replicaHistory
@@ -136,8 +136,8 @@ extension Partition {
         if follower != nil { replicaManager.followerListener?.followerOffsetsChanged(self) }
     }
 
-    /// The lowest durable log start offset among the replicas that are live or may be elected. It is -1 if one of
-    /// these replicas has not reported its offset yet.
+    /// The lowest log start offset that the replicas have made durable. A replica counts if its broker is live, or if
+    /// the replica could be elected leader. The value is -1 until all these replicas have reported their offsets.
     var lowWatermark: Offset {
         guard let leader else { return .none }
         return leader.lowestLogStart(own: log.durableLogStartOffset) { id in

@@ -9,14 +9,15 @@ internal import ServerCore
 /// Decides which appends may use the reserved disk space (`DiskReserve`) while the log directory is full
 /// (docs/design/storage.md).
 extension Partition {
-    /// The purpose for which this partition may use the reserved disk space when its log directory is full.
+    /// The category of this partition's writes when the disk is full. The category determines how much of the reserved
+    /// disk space the writes may use.
     var reservePurpose: DiskReserve.Purpose {
         InternalTopics.contains(name.topic) ? .coordinatorState : .recovery
     }
 
-    /// True if any record of this partition may use the reserved disk space when the disk is full. This applies to the
-    /// internal topics and to `__remote_log_metadata`, because tiered storage can free disk space only if it can write
-    /// to that topic.
+    /// True if all writes to this partition may use the reserved disk space when the disk is full. This applies to the
+    /// internal topics. It also applies to `__remote_log_metadata`, because tiered storage must write to that topic
+    /// before it can free disk space.
     var isWritableOnFullDisk: Bool {
         InternalTopics.contains(name.topic) || name.topic == .remoteLogMetadataTopic
     }
@@ -30,12 +31,12 @@ extension Partition {
 
     /// Returns true if the follower has disk space for fetched records.
     ///
-    /// A new leader cannot serve all committed records until `min.insync.replicas` replicas have stored the records of
-    /// earlier leader epochs. A follower with a full disk is therefore allowed to write such records to its reserved
-    /// disk space.
+    /// If the disk is full, records of earlier leader epochs may still be written to the broker's emergency reserve of
+    /// disk space. These records are urgent: a new leader cannot advance its high watermark until `min.insync.replicas`
+    /// replicas have stored them.
     ///
-    /// The follower uses the reserved space for these records only if the leader needs this follower: either the
-    /// follower is in the ISR, or the ISR has fewer than `min.insync.replicas` members.
+    /// This exception applies only if the follower is in the ISR, or if the ISR has fewer than `min.insync.replicas`
+    /// members.
     func hasSpaceAsFollower(for records: SharedBytes) -> Bool {
         guard directory.isFull else { return true }
         guard isReserveAvailable else { return false }
@@ -62,8 +63,8 @@ extension Partition {
         }
     }
 
-    /// Returns true if this replica is the leader and allows a follower with a full disk to join the ISR. `offset` is
-    /// the offset that the follower has reached.
+    /// Returns true if a follower may join the ISR although its disk is full. `offset` is the offset that the follower
+    /// has reached. Returns false if this replica is not the leader.
     func admitsFullFollower(at offset: Offset) -> Bool {
         leader?.admitsFullFollower(at: offset, receivesWrites: isWritableOnFullDisk) == true
     }

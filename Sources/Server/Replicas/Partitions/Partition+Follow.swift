@@ -70,16 +70,24 @@ extension Partition {
         }
     }
 
-    /// True if an operator has confirmed a recovery of the metadata quorum while this broker was down.
+    /// True if the `confirm-recovery` command has skipped this log because this broker was down. An operator runs that
+    /// command after a disaster recovery of the metadata quorum, to check the logs of the running brokers.
     private var isUnexamined: Bool {
         context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
     }
 
-    /// Returns the end of the local log if that end must be treated as a divergence, although the leader has reported
-    /// no divergence. Otherwise returns nil.
+    /// Checks for a possible log divergence that the leader cannot detect.
     ///
-    /// A leader whose log starts exactly at this log's end has no records to compare with the local records. After a
-    /// recovery of the metadata quorum, that leader may have reused their offsets, so this log may be their only copy.
+    /// After a disaster recovery of the metadata quorum, the leader and this follower may have different records at the
+    /// same offsets. The follower assumes such a divergence if both of these conditions hold:
+    ///
+    /// - This broker was down when an operator ran `confirm-recovery`, so that command has not checked the local log.
+    /// - The leader's log starts exactly where the local log ends, so the two logs have no common offsets to compare.
+    ///
+    /// This follower may then have the only copy of its records.
+    ///
+    /// - Returns: The local log's end offset and last epoch if the follower must assume a divergence, and nil
+    ///   otherwise.
     func unverifiableEnd(leaderStart: Offset) -> OffsetAndEpoch? {
         guard !isLogEndConfirmed, leaderStart == log.logEndOffset,
             log.logStartOffset < leaderStart, isUnexamined, let epoch = log.latestEpoch
@@ -113,8 +121,10 @@ extension Partition {
         try forgetRemovedUnreliableRecords()
     }
 
-    /// Clears `unreliableOffset` if the log no longer has any unreliable records, which avoids a needless rebuild of
-    /// the log. `unreliableOffset` is the offset from which the log's records might differ from the leader's records.
+    /// Clears `unreliableOffset` if the log has no records left at or above that offset.
+    ///
+    /// `unreliableOffset` marks the first record that might differ from the leader's log. If the offset stayed set, the
+    /// follower would needlessly copy the leader's log again.
     private func forgetRemovedUnreliableRecords() throws(LogError) {
         guard let first = log.loss?.unreliableOffset,
             max(first, log.logStartOffset) >= log.logEndOffset

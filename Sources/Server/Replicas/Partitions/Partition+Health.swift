@@ -7,8 +7,10 @@ internal import Replication
 internal import ServerCore
 
 extension Partition {
-    /// Records a failed write for the health checks. If the producer may have caused the error, the health checks
-    /// report the error only until another write to the partition succeeds.
+    /// Records a failed write for the health checks.
+    ///
+    /// Some errors may be the producer's fault rather than the broker's. The health checks stop reporting such an error
+    /// as soon as another write to the partition succeeds.
     func writeFailed(_ result: ProducePartitionResult) {
         let isBrokersFault = [.kafkaStorageError, .notEnoughReplicas, .notLeaderOrFollower]
             .contains(result.error)

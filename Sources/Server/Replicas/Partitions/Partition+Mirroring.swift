@@ -34,19 +34,19 @@ extension Partition {
     /// Returns true if this replica must remove an *empty epoch* from the end of its leader epoch cache. An empty epoch
     /// is a leader epoch in which no record was written.
     ///
-    /// A mirrored log normally must remove the empty epoch. Otherwise, the log would reject the source cluster's
-    /// batches that have a lower epoch.
+    /// A replica of a mirrored topic normally must remove the empty epoch. Otherwise, the log would reject the source
+    /// cluster's batches if they have a lower epoch.
     ///
-    /// The exception is a follower whose records have all been deleted. Its topic might have become a mirror (in a
-    /// failback) while the follower was offline. In that case, the follower's log is outdated. With no records left,
-    /// only the empty epoch reveals that the log is outdated, so the follower keeps the epoch.
+    /// The exception is a follower whose records have all been deleted. If the mirroring started while that follower
+    /// was offline, the follower's log is outdated. The follower has no records left to compare, so it needs the empty
+    /// epoch to detect this case.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
     }
 
-    /// True if this log may still need the truncation that a mirror failover requires. A failover raises the leader
-    /// epoch to `failoverEpoch`. The value is true if the log's latest epoch is still below `failoverEpoch`.
+    /// True if the log's latest leader epoch is older than the failover of the topic's cluster mirror. A failover can
+    /// require replicas to truncate their logs, and such a log may not have been truncated yet.
     private var precedesFailover: Bool {
         mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
     }
@@ -100,13 +100,16 @@ extension Partition {
                 + "source cluster, or fail over with martlet cluster-mirrors --stop."
             return .rejected(.failure(.policyViolation, message))
         }
-        // The request writes the commit or abort marker of a transaction that ran in this cluster. A mirrored log
-        // normally has no records of such a transaction, so acknowledge the marker without appending it.
+        // The request writes the commit or abort marker of a local transaction, which ran in this cluster. A mirrored
+        // log normally has only the source cluster's records and does not need the marker, so report success without
+        // appending it.
         //
-        // In two cases, the transaction may have records in this partition, so return a retriable error:
+        // Return a retriable error instead if the partition may have records of the local transaction. There are two
+        // such cases:
+        //
         // - A failover is making the topic writable. Another replica may already have accepted produce requests.
-        // - The topic is becoming a mirror again (a failback), but still has the records that were produced in this
-        //   cluster. If the failback is cancelled, these records stay and need the marker.
+        // - A failback is turning the topic into a mirror, but has not removed the locally produced records yet. If the
+        //   failback is cancelled, these records stay and need the marker.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
@@ -127,7 +130,8 @@ extension Partition {
 
     /// Appends batches from the source cluster to the leader's log, without changing their offsets and leader epochs.
     package func appendMirrored(_ batches: SharedBytes, recordCount: Int) throws(LogError) {
-        // Report the append even if it throws, because a full disk can fail the append after it wrote some batches.
+        // Call `appendedAsLeader` even if the append throws. On a full disk, the append can write some batches before
+        // it fails.
         defer { appendedAsLeader(bytes: batches.count, records: recordCount) }
         _ = try log.append(replicated: batches, now: context.loop.wallTime)
     }
@@ -146,23 +150,24 @@ extension Partition {
 
     /// Returns the offset at which to truncate the log in order to remove the records from `offset` on.
     ///
-    /// For an ordinary log, the result is `offset` or the log start offset, whichever is higher. For a log that is
-    /// mirrored from another cluster, the result can be below the log start offset.
+    /// - For an ordinary log, the result is `offset` or the log start offset, whichever is higher.
+    /// - For a log that is mirrored from another cluster, the result is normally `offset`, even below the log start
+    ///   offset.
     ///
-    /// A failback (mirroring back into the former source cluster) needs special care. Compaction may have removed a
-    /// key's old record, and a truncation at `offset` may remove the key's newer record. If a key could be lost in this
-    /// way, the result is an offset that empties the log. The mirror then copies the whole log again.
+    /// There is one exception during a failback (mirroring back into the former source cluster). Truncating a compacted
+    /// log could remove the only remaining record of a key. If there is such a risk, this method returns an offset that
+    /// empties the log, so that the mirror copies the whole log again.
     ///
-    /// This rule also applies to a leader that is elected when a failover interrupts the failback. If that leader
-    /// empties its log, the failover is reported as incomplete.
+    /// The exception also applies to the leader if a failover interrupts the failback. If that leader empties its log,
+    /// the failover is reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // Check whether this replica became the leader during an unfinished failback (mirroring back into the former
-        // source cluster). That happens if the operator starts a failover before the failback is complete.
+        // Check whether this replica is the leader of a partition whose failback was interrupted. A failback mirrors a
+        // topic back to its original cluster. An operator interrupts it by starting a failover before the copy is
+        // complete.
         //
-        // A `stableOffset` of zero identifies an unfinished failback. The failback sets that offset to zero before it
-        // truncates the log, to hide all records from `read_committed` consumers. It raises the offset only after it
-        // has copied the log.
+        // `stableOffset` is zero until the failback has copied the log, in order to hide all records from
+        // `read_committed` consumers. A value of zero therefore shows that the failback has not finished.
         let isInterruptedFailback = follower == nil && mirror.cut.stableOffset == 0
         if mirror.topic.phase == .logTruncation || isInterruptedFailback,
             mayLackSharedRecords(below: offset)
@@ -177,37 +182,40 @@ extension Partition {
     /// remove the newer record too.
     func mayLackSharedRecords(below offset: Offset) -> Bool {
         guard let mirror else { return false }
-        // `cleanedUpTo` covers only this replica's own compaction. The replica may also have fetched records that a
-        // leader had already compacted. Check for this only in a failback, which mirrors back into the former source
-        // cluster. In a failover, the offset gaps in fetched records come from the source cluster and are harmless.
+        // The result is true in two cases:
         //
-        // A failback normally truncates the log in the phase `logTruncation`, but a replica that was down in that phase
-        // truncates later. To cover such a replica, also assume a failback if `offset` is at or below
-        // `sharedEndOffset`, the offset up to which both clusters have the same records.
+        // - This replica has compacted its own log beyond `offset`.
+        // - The leader may have compacted beyond `offset` before this replica fetched the records. This case counts
+        //   only if the truncation is part of a failback (mirroring back into the former source cluster).
+        //
+        // A failback normally truncates in the phase `logTruncation`, but a replica that was down then truncates later.
+        // So any truncation at or below `sharedEndOffset` also counts as part of a failback. That offset is the end of
+        // the records that both clusters have in common.
         let mayBeFailback =
             mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
         return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
     }
 
-    /// Returns true if this replica may have fetched from a leader that had already compacted its log past `offset`.
+    /// Returns true if the leader may have compacted the records at or above `offset` before this replica fetched them.
     ///
-    /// A Fetch response does not report how far the leader has compacted, so this method looks for signs of compaction
-    /// in the local log. The result is true in either of these cases:
+    /// A Fetch response does not report how far the leader has compacted, so this method looks for two signs in the
+    /// local log. Either sign is sufficient:
     ///
     /// - The log is known to be compacted at or above `offset`, for example because it has an offset gap there.
-    /// - The topic is compacted, the replica has fetched batches with an offset gap, and the log has data records at or
-    ///   above `offset`. The gap shows that the leader has compacted its log, and that compaction may have reached
-    ///   these records too.
+    /// - The topic is compacted, and the fetched batches have an offset gap anywhere in the log. The compaction that
+    ///   left this gap may have reached `offset` too. This sign is ignored if the log has only transaction markers from
+    ///   `offset` on.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
                 && !hasOnlyMarkers(from: offset)
     }
 
-    /// Classifies the removal of the committed batches from `offset` to the end of the log.
+    /// Classifies the data loss of a truncation that removes committed batches from `offset` on.
     ///
-    /// Returns `.noLoss` if a cluster mirror removes only transaction markers, as happens in a planned failover
-    /// (`--switch`). Otherwise returns `.committed`, which means that committed data is lost.
+    /// - Returns: `.noLoss` if the topic is mirrored from another cluster and the truncation removes only transaction
+    ///   markers. Such a truncation happens in a planned failover (`--switch`). Otherwise the result is `.committed`,
+    ///   which means that committed data is lost.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }
@@ -265,9 +273,11 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // The log has no records to remove. However, the replica cannot lead while `hasRecordsBeyondCut` is
-                // true. Start the current leader epoch in the log. The log's latest epoch is then no longer from before
-                // the failover, so `hasRecordsBeyondCut` becomes false.
+                // The failover's truncation offset lies inside the log's last batch. That batch is kept whole, so there
+                // is nothing to truncate.
+                //
+                // However, this replica cannot become the leader while `hasRecordsBeyondCut` is true. Start the current
+                // leader epoch in the log, which makes that property false.
                 try log.beginEpoch(assigned.leaderEpoch)
                 return becomeLeader(assigned, isFromResponse: false)
             }

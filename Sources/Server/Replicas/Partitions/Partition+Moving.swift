@@ -28,9 +28,9 @@ extension Partition {
     /// move to any other directory. If `target` is the current directory, the call only cancels.
     package func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
         if let copied, target === directory {
-            // `copied` is in the same log directory as the current log, so it does not come from a move. It comes from
-            // a rebuild (a fresh copy of the leader's log) that a crash has interrupted. Remove `copied`. If a rebuild
-            // is still necessary, it starts again from the beginning.
+            // `copied` is a future log in the same directory as the current log, so there is no move to resume. The
+            // replica was copying the leader's whole log into `copied` when the broker crashed. Remove this partial
+            // copy. If the replica still needs a copy, it starts again from the beginning.
             return replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
         }
         if let future, future.directory === target { return }
@@ -145,9 +145,9 @@ extension Partition {
 
     private func emptyCopy(in target: LogDirectoryHandle) throws(LogError) -> PartitionLog {
         let id = UUID.random { context.node.world.entropy.next() }
-        // If the future log is in the same log directory as the current log, name it like a deleted log until it is
-        // complete. With the usual `-future` name, an Apache Kafka broker that started on this log directory would
-        // replace the current log with the incomplete copy.
+        // A future log's name normally ends in `-future`. That name is unsafe if the future log and the current log are
+        // in the same log directory. If Apache Kafka were started on that directory, it would replace the current log
+        // with the incomplete future log. In that case, use the suffix `-delete` until the future log is complete.
         let path =
             target === directory
             ? "\(target.path)/\(LogDirectoryName.deleted(name, id))"
@@ -184,8 +184,10 @@ extension Partition {
         return moved.directory
     }
 
-    /// Cancels the current move between log directories or the current attempt to rebuild the log. The partial future
-    /// log has no readers, so it is deleted immediately unless its directory is offline.
+    /// Discards the replica's incomplete future log. This cancels the operation that was filling the future log: either
+    /// a move between log directories, or a new copy of the leader's log.
+    ///
+    /// The future log has no readers, so its files are deleted immediately, unless its directory is offline.
     func discardReplacement() {
         guard let ended = future else { return }
         future = nil

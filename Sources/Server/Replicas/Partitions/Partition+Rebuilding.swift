@@ -24,9 +24,9 @@ extension Partition {
     func checkForMissedCompaction(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError)
     {
-        // Rebuild the log only if the topic is compacted. Without compaction, an offset gap in the fetched batches may
-        // mean that the leader has lost records that this follower still has. A rebuild replaces the follower's log
-        // with a copy of the leader's log, so the follower would lose these records too.
+        // Replace the follower's log with a new copy from the leader only if the topic is compacted. In other topics,
+        // an offset gap in the fetched batches may mean that the leader has lost records. This follower may still have
+        // some of the lost records, and replacing its log would discard them.
         guard !lifecycle.isSwapping else { return }
         if settings.cleaning != nil,
             let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
@@ -43,8 +43,8 @@ extension Partition {
         rebuilder?.leaderResponded(highWatermark: leaderHighWatermark)
     }
 
-    /// Looks for offset gaps before and inside the fetched batches. At such a gap, this follower may have missed a
-    /// tombstone or a transaction marker that the leader's compaction has removed.
+    /// Looks for offset gaps before and inside the fetched batches. A gap means that the leader has compacted records
+    /// away before this follower could fetch them. The missed records may include a tombstone or a transaction marker.
     ///
     /// - Returns: The end offset of the last batch with such a gap, or nil if there is no such batch.
     private func endOfMissedRecords(in records: SharedBytes, leaderHighWatermark: Offset)
@@ -77,8 +77,8 @@ extension Partition {
             below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
-    /// If this follower's log must be rebuilt as a fresh copy of the leader's log, resumes that rebuild. Call this
-    /// method when a new leader epoch begins, before the follower's first fetch.
+    /// Resumes the rebuild of this follower's log, if the log still needs a rebuild. A rebuild replaces the log with a
+    /// new copy from the leader. Call this method when a new leader epoch begins, before the follower's first fetch.
     func resumeRebuild() {
         guard rebuildCause != nil else { return }
         rebuilder = ReplicaRebuilder(
@@ -91,9 +91,12 @@ extension Partition {
         rebuilder = ReplicaRebuilder(self, isOutsideISR: false)
     }
 
-    /// Repairs the corrupt ranges by rebuilding the whole log from the leader. Fetching only the corrupt ranges could
-    /// make deleted keys reappear, because each replica compacts its log independently. Returns false if a rebuild is
-    /// not possible at present.
+    /// Repairs a corrupt log by replacing the whole log with a new copy from the leader. Returns false if such a
+    /// rebuild is not possible at present.
+    ///
+    /// Fetching only the corrupt ranges would be unsafe in a compacted topic. The leader may already have removed a
+    /// tombstone from such a range, while this replica still has an older record for the same key. The deleted key
+    /// would then reappear.
     package func repairByRebuild() -> Bool {
         guard follower != nil else { return false }
         log.isRepairedByRebuild = true
@@ -115,7 +118,8 @@ extension Partition {
         return log.health.rebuildCause(isCompacted: settings.cleaning != nil)
     }
 
-    /// The reason why this replica is not rebuilding a log that needs a rebuild, or nil if there is no such reason.
+    /// The reason why this replica cannot rebuild its log from the leader at present. The value is nil if the log needs
+    /// no rebuild, or if nothing blocks the rebuild.
     package var rebuildObstacle: String? {
         let obstacle =
             leader != nil && log.needsRebuild
@@ -132,9 +136,11 @@ extension Partition {
 
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
 
-    /// Handles a fetch from a follower that is rebuilding its log, by updating the leader's record of the rebuild's
-    /// progress. Returns nil if the fetch can proceed. Returns an error if this replica is not the leader, or if a log
-    /// that is rebuilt from this log could lack records.
+    /// Handles a fetch from a follower that is rebuilding its log as a new copy of this leader's log. The method
+    /// records how far the follower has copied.
+    ///
+    /// - Returns: Nil if the fetch can proceed. An error if this replica is not the leader, or if the follower's copy
+    ///   could be incomplete.
     func recordCopy(_ copy: LogCopyField, from offset: Offset) -> FetchPartitionResult? {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)

@@ -11,8 +11,8 @@ extension Partition {
         follower.map { PartitionLeadership(leader: $0.leader, epoch: $0.leaderEpoch) }
     }
 
-    /// Returns and logs the decision of the `RemovalPolicy` about whether the records at `offsets` may be removed for
-    /// `reason`. Call this method before the log changes.
+    /// Checks with the `RemovalPolicy` whether the records at `offsets` may be removed for `reason`. Writes the
+    /// decision to the server log, and returns the decision. Call this method before removing the records.
     package func decideRemoval(of offsets: Range<Offset>, _ reason: RemovalReason)
         -> RemovalPolicy.Decision
     {

@@ -6,10 +6,11 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Copies the records that a follower removes from its log to the set-aside store, from which an operator can recover
-/// them. Records that are certainly uncommitted are not copied (docs/design/replication.md).
+/// Saves a copy of records before a follower removes them from its log, so that an operator can recover them. The copy
+/// goes to the log directory's `SetAsideStore`. Records that are certainly uncommitted are not saved
+/// (docs/design/replication.md).
 ///
-/// The copy runs on the directory's background thread. In the meantime the follower does not fetch, and its log is
+/// The directory's background thread writes the copy. In the meantime the follower does not fetch, and its log is
 /// unchanged, so the replica can still become leader with all of its records.
 extension Partition {
     /// The delay before a follower fetches again after it has failed to truncate its log, or to save a copy of the
@@ -125,12 +126,12 @@ extension Partition {
     /// broker keeps a copy of the removed records, and stores this classification with the copy.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
-        // An operator has recovered the metadata quorum, and has not confirmed the recovery yet. The recovered ISR can
-        // be outdated, so the current leader might lack committed records. The records that this replica removes can
-        // then look uncommitted although they were committed. To be safe, classify them more cautiously:
+        // The metadata quorum has been recovered, and the operator has not confirmed the result yet. The recovered
+        // metadata may have an outdated ISR, so the current leader might lack committed records. `removal.impact` may
+        // therefore understate the loss. To be safe, raise the classification by one level:
         //
-        // - If the removed records look safe to delete (`removal.impact` is nil), treat them as possibly committed.
-        // - Otherwise, treat them as committed.
+        // - Treat records that seem safe to delete (`removal.impact` is nil) as possibly committed.
+        // - Treat possibly committed records as committed.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
@@ -172,8 +173,8 @@ extension Partition {
 
     /// Prepares a recovered log for the role that `state` assigns to this replica.
     ///
-    /// Log recovery may have marked some records as possibly different from the leader's records. If this replica is
-    /// now the leader, it has no other leader to fetch them from, so it keeps the records and clears the mark.
+    /// Log recovery may have marked some records as unreliable, which means that the replica should fetch them again
+    /// from the leader. If this replica is now the leader itself, it keeps these records and clears the mark.
     func prepareRecoveredLog(for state: ReplicaAssignmentState) {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]
@@ -201,8 +202,8 @@ extension Partition {
         lowerCheckpointsToLogEnd()
     }
 
-    /// Removes the note in the log's manifest file that records that the log may have lost records. Log recovery writes
-    /// this note. Call this method once the replica is the leader or has caught up with its leader.
+    /// Clears the data loss flag in the log's manifest file. Log recovery sets this flag if the log may have lost
+    /// records. Call this method once the replica is the leader or has caught up with its leader.
     func clearLoss() {
         guard log.loss != nil else { return }
         do throws(LogError) {
@@ -213,8 +214,8 @@ extension Partition {
         }
     }
 
-    /// Reports a data loss if this replica becomes the leader while it still lacks records that were missing from its
-    /// log at startup. A follower reports nothing, because it fetches the missing records from its leader
+    /// Reports a data loss if records were missing from the log at startup, and this replica becomes the leader without
+    /// them. A follower reports nothing, because it fetches the missing records from its leader
     /// (docs/design/storage.md).
     private func reportMissingRecords(isLeader: Bool) {
         // A partition in its first leader epoch belongs to a new topic with the same name.
@@ -224,11 +225,11 @@ extension Partition {
         reportLostRecords(.missingFiles, offsets: offsets) {}
     }
 
-    /// Clears the flag in the log's manifest file that says that records may have been lost. Called when the replica
-    /// becomes the leader.
+    /// Clears the log's data loss flag when the replica becomes the leader. This flag is stored in the log's manifest
+    /// file, and means that the log may have lost records.
     ///
-    /// If the flag was set because the log directory's journal file was lost, the flag is the only evidence of the
-    /// possible loss. In that case, this method stores a durable report of the loss before it clears the flag.
+    /// One reason for the flag is that the log directory's write-ahead journal was lost. The flag is then the only
+    /// evidence of the possible data loss, so this method first stores a durable report for the operator.
     func reportAndClearLoss() {
         guard log.loss?.isJournalLost == true else { return clearLoss() }
         let epoch = assigned.leaderEpoch
@@ -237,9 +238,10 @@ extension Partition {
         }
     }
 
-    /// Reports that this replica has lost records, by adding an entry to the log directory's `SetAsideStore`. Most
-    /// entries in that store contain records that were removed from a log. The new entry contains only a description of
-    /// the loss.
+    /// Stores a durable report that this replica has lost records.
+    ///
+    /// The report is an entry in the log directory's `SetAsideStore`, where the broker normally saves removed records
+    /// for an operator. This entry only describes the loss, and contains no records.
     ///
     /// - Parameter stored: Called on this event loop once the entry is durable.
     private func reportLostRecords(

@@ -28,19 +28,19 @@ extension Partition {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
-            // Move the future log to `completePath`, where startup looks for it after a crash. This move must be
+            // Move the future log to `completePath`, where the broker looks for it after a crash. This move must be
             // durable before the current log is renamed.
             //
-            // Usually the future log is already at that path. The exception is a future log that a follower has rebuilt
-            // from the leader's log. Its directory has a `-delete` name, so that a restarted broker cannot mistake an
-            // incomplete copy for a usable log.
+            // Only a future log that was copied from the leader needs this move. While that copy is in progress, its
+            // directory name ends in `-delete`, so that a restarted broker does not use an incomplete copy.
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // Rename the current log's directory, and include the future log's unique ID in the new name. If the broker
-            // finds this name after a crash, the broker knows that the future log is complete.
+            // The future log is now complete. Record this fact on disk by renaming the current log's directory to a
+            // name that contains the future log's unique ID. After a crash, the broker looks for that name to determine
+            // whether the future log is complete.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
             // Undo the rename of the future log, but only if the current log has not been renamed. If the current log
@@ -52,9 +52,10 @@ extension Partition {
         }
     }
 
-    /// Returns the path at which the next startup would look for the completed future log. The caller moves the future
-    /// log to this path before it replaces the current log, so that a crash during the replacement does not lose the
-    /// future log.
+    /// Returns the path for a future log that has been copied completely.
+    ///
+    /// The caller moves the future log to this path before swapping it with the current log. If the broker crashes
+    /// during the swap, the next startup finds the future log at this path.
     private func completePath(of moved: FutureReplica) -> String {
         guard moved.directory === directory else { return moved.log.directory }
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
@@ -154,20 +155,17 @@ extension Partition {
         }
     }
 
-    /// Indicates whether committed records might be lost when this follower replaces its log with a new copy of the
-    /// leader's log (a rebuild).
+    /// Indicates whether committed records might be lost when this follower replaces its log with a new copy from the
+    /// leader.
     ///
-    /// The value is `.noLoss` if the follower rebuilds its log only because it might have missed tombstones or
-    /// transaction markers that the leader has compacted away. The broker can then delete the replaced log when disk
-    /// space is low. This matters because an outage can cause many such rebuilds, and the replaced logs could fill the
-    /// disk.
+    /// The value is `.noLoss` if both of these conditions hold, and `.possiblyCommitted` otherwise:
     ///
-    /// The value is `.possiblyCommitted` if the rebuild has another reason, or if the leader's log might itself lack
-    /// records. For example:
+    /// - The log is replaced only because the follower may have missed tombstones or transaction markers that
+    ///   compaction has removed.
+    /// - There is no reason to suspect that the leader lacks records. One such reason is an unclean election. Another
+    ///   is a leader that runs Apache Kafka, which does not detect lost segments.
     ///
-    /// - The leader runs Apache Kafka, which does not detect lost segments.
-    /// - The partition has had an unclean election. The leader might then lack a key's newest record, and compaction
-    ///   might already have removed the key's older records.
+    /// With `.noLoss`, the broker may delete the old log when disk space is low, so that old logs do not fill the disk.
     private var impactOfReplacedLog: SetAsideImpact {
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld
@@ -191,7 +189,8 @@ extension Partition {
                 node.log.recordsSetAside(entry)
                 node.setAside.requestScan()
             } catch {
-                // The old log stays where it is, and the next startup tries again to move it into the set-aside store.
+                // The move has failed, so the replaced log stays at `path`. The next startup retries the move into the
+                // `SetAsideStore`, from which an operator can recover removed records.
                 node.log.warn("setAsideFailed", ["partition": entry.partition, "cause": error])
             }
         }
@@ -231,7 +230,8 @@ extension Partition {
         }
     }
 
-    /// Switches the partition to `opened`, which has the same log end offset as the previous log.
+    /// Replaces the partition's current log with the log `opened`, which is in the log directory `new`. Both logs have
+    /// the same log end offset.
     private func install(_ opened: PartitionLog, in new: LogDirectoryHandle) {
         let isFollowing = follower != nil
         if isFollowing { replicaManager.followerListener?.followingEnded(self) }

@@ -32,12 +32,11 @@ extension Partition {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
-    /// Handles the records that were appended while an fsync was running, if the topic has `flush.before.ack=false`.
-    /// Call this method when the fsync ends.
+    /// Acknowledges the records that were appended during an fsync. Call this method when that fsync ends. The method
+    /// applies only to topics with `flush.before.ack=false`, which normally acknowledge records without syncing them.
     ///
-    /// Normally, the method acknowledges these records without syncing them. If they need a sync first (see
-    /// `needsSyncBeforeAck`), the method starts another fsync instead, and the records are acknowledged when that fsync
-    /// ends. For example, a transaction marker needs a sync if `__transaction_state` has `flush.before.ack=true`.
+    /// Even in such a topic, a transaction marker may have to be synced first (see `needsSyncBeforeAck`). If a sync is
+    /// needed, this method starts another fsync, and the acknowledgement waits for that fsync.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

@@ -51,8 +51,8 @@ extension Partition {
         case .records(let records):
             result.records = records.pieces.map { OutgoingChunk.bytes($0) }
             result.hasMore = records.end < result.readableEnd
-            // Mark the response as full, so that the broker sends it without waiting for `fetch.min.bytes`. Waiting
-            // would add no records, because one read from remote storage returns only a limited number of bytes.
+            // One read from remote storage returns a limited number of bytes, which may be less than `fetch.min.bytes`.
+            // Waiting would not add more records. Mark the response as full, so that the broker sends it immediately.
             result.isResponseFull =
                 result.hasMore && (limit.bytes < target.maxBytes || !records.pieces.isEmpty)
             guard isReadCommitted else { break }
@@ -166,9 +166,9 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
-        // Emptying the log removes all local records. A newly elected leader empties its log if the log ends before the
-        // remote segments end. Such a leader cannot prove that remote storage has a copy of its local records. Classify
-        // these records as possibly committed, so that the broker saves them in a separate directory for an operator
+        // This method removes all local records, so that the log can start again at `offset`. A newly elected leader
+        // (`isWaitingToLead`) cannot verify that remote storage has these records. Such a leader therefore classifies
+        // the records as possibly committed, which makes the broker save a copy for an operator
         // (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,

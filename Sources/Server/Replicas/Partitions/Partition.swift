@@ -67,7 +67,8 @@ package final class Partition {
     package var sharePartitions: [any PartitionLogListener] = []
     /// The partition's sync state, managed by `GroupCommit`.
     var syncState = GroupCommit.SyncState.idle
-    /// True while the partition is in `ReplicaManager.measuredPartitions`.
+    /// True while the partition's replication latencies are being measured to detect slow replicas. The partition is
+    /// then listed in `ReplicaManager.measuredPartitions`.
     var isMeasured = false
     /// True while the `flush.ms` timer is scheduled.
     private var isFlushArmed = false

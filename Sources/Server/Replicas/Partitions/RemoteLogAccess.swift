@@ -72,12 +72,12 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// False during the broker's first attempt to serve the Fetch request, and true once the request has waited for
-    /// records.
+    /// True if the Fetch request has already waited for records. False during the broker's first attempt to serve the
+    /// request.
     ///
-    /// If the cache of remote records is nearly full, a download may evict records that no consumer has read yet. The
-    /// broker allows such a download only after the request has waited. The wait gives the request time to get
-    /// records from its other partitions instead.
+    /// The flag matters if the cache of remote records is nearly full, because a download could then evict records that
+    /// no consumer has read yet. On the first attempt, the broker avoids such a download, as the request may still get
+    /// records from its other partitions. After the wait, the broker allows the download.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {

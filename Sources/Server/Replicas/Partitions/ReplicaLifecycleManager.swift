@@ -139,12 +139,11 @@ package final class ReplicaLifecycleManager {
         if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
             return true
         }
-        // Check whether an operator has restored the topic after its deletion. If so, the replica's log from before the
-        // deletion may be in an offline directory, and the replica must wait until that directory is online.
+        // Return true if an operator has undeleted the topic and this broker had a replica before the deletion. The
+        // replica's old log may be in the offline directory, so the broker must not create an empty log.
         //
-        // There is one exception: the replica is in the ISR or ELR, or is the last known leader. The controller has
-        // then chosen this replica although its old log was unavailable, which means that the operator has accepted an
-        // empty partition.
+        // The exception is a replica that is already in the ISR or ELR, or is the last known leader. Such a role shows
+        // that the operator has agreed to restore the partition as empty, so the old log is not needed.
         guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
         return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
             .contains(key.partition) == true
@@ -326,10 +325,13 @@ package final class ReplicaLifecycleManager {
         }
         // If the topic can be undeleted, retain its log for a later undeletion.
         //
-        // Skip this step if a recovery of the metadata quorum awaits confirmation (`isHeld`) and this broker has seen
-        // no request to delete the replica (`isStray`). The recovered metadata may be outdated, and may show a topic as
-        // deleted although the topic is in use again. The code below keeps such a log on disk, in a directory that is
-        // renamed as stray.
+        // Skip this step if both of these conditions hold:
+        //
+        // - `isHeld`: An operator has recovered the metadata quorum, and has not confirmed the result yet.
+        // - `isStray`: This broker has seen no request to delete the replica.
+        //
+        // In that case, the metadata may be outdated, and the topic may still be needed. The code below then keeps the
+        // log on disk as a stray log.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }

@@ -29,7 +29,7 @@ package protocol FollowerListener: AnyObject {
 package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
-    /// Requests that the listener start repairing the missing or corrupt offset ranges of the log, if the log has any.
+    /// Starts to repair any missing or corrupt offset ranges in the partition's log.
     func watchDamagedRanges(of key: PartitionKey)
     /// Called after a corrupt range has been marked as unrepaired.
     func watchCorruptRanges(of key: PartitionKey)
@@ -51,9 +51,10 @@ package protocol DeletedLogListener: AnyObject {
     /// Called when the broker removes a replica whose log could not be opened.
     func unreadableLogRemoved(
         _ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
-    /// Returns true if the broker must wait before it creates an empty log for a new replica. The replica may belong to
-    /// a deleted topic that a user has restored. In that case, the replica must use the old log that the broker has
-    /// kept since the deletion.
+    /// Returns true if the broker must postpone creating an empty log for a new replica.
+    ///
+    /// The broker keeps the logs of a deleted topic for a while. If a user restores the topic, its new replicas must
+    /// use these kept logs instead of empty logs.
     func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage) -> Bool
     /// Ends the transactions that were open when the topic was deleted. Called when a replica may have become the
     /// leader of a partition whose topic was deleted and then restored.

@@ -63,8 +63,8 @@ extension ReplicaManager {
         return replicas.contains(follower) && partition.leader?.canExclude(replicas) == true
     }
 
-    /// Returns the partitions that this shard leads and whose ISRs have slow replicas that can be removed, sorted by
-    /// name. Idle partitions are included, so that their next writes do not wait for a slow replica.
+    /// Returns the partitions in which this shard, as the leader, can remove slow replicas from the ISR. The result is
+    /// sorted by partition name. It includes idle partitions, so that their next writes do not wait for a slow replica.
     private func partitionsThatCanExclude(_ slow: [SlowReplica])
         -> [(partition: Partition, replicas: [BrokerID])]
     {
@@ -128,9 +128,9 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // Report to the slow replica detector which log directory holds this broker's replica. If that replica is
-            // slow, the detector reports the directory's disk as the cause. This broker is the leader, so the latency
-            // of its replica depends only on disk syncs and not on the network.
+            // Give the detector the path of the local log directory, so that the detector can name the disk if this
+            // replica turns out to be slow. This replica is the leader, so its latency depends only on disk syncs, and
+            // not on the network.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }

@@ -41,15 +41,16 @@ package final class ReplicaReader {
         package let records: SharedBytes
         package let logStartOffset: Offset
         package let highWatermark: Offset
-        /// The diverging epoch and its end offset, if a comparison has found that the local log has diverged.
+        /// The diverging epoch and its end offset, if the leader has reported that the local log differs from the
+        /// leader's log. A fetch with the purpose `.comparison` requests this check.
         let divergence: OffsetAndEpoch?
     }
 
     /// The purpose of a fetch, which determines the optional fields of the request.
     package enum Purpose {
         case records
-        /// The fetch requests that the leader check whether this replica's log has diverged from the leader's log
-        /// (KIP-595). `lastEpoch` is the last leader epoch in this replica's log.
+        /// A fetch that checks whether this replica's log has diverged from the leader's log (KIP-595). `lastEpoch` is
+        /// the last leader epoch in this replica's log.
         case comparison(lastEpoch: LeaderEpoch)
         /// The fetch reads records in order to rebuild the local log from the leader.
         case replacement(LogCopyField)

@@ -18,8 +18,9 @@ internal import Telemetry
 ///
 /// If the attempt fails, the new log is discarded, and the current log stays in use.
 final class ReplicaRebuilder {
-    /// The maximum number of logs that one event loop rebuilds at a time. Each rebuild needs a connection, a response
-    /// buffer and disk space. The other replicas wait.
+    /// The maximum number of follower logs that one event loop rebuilds from their leaders at the same time. Any
+    /// further log must wait for its turn. The limit exists because each rebuild needs a connection, a response buffer
+    /// and disk space.
     static let concurrentAttemptsMax = 4
     private static let pollInterval = Duration.milliseconds(50)
     private static let pollIntervalWithObstacle = Duration.seconds(1)
@@ -28,9 +29,11 @@ final class ReplicaRebuilder {
     private unowned let partition: Partition
     private let leadership: PartitionLeadership
     private var state: LogRebuild
-    /// The client that fetches from the leader while a rebuild attempt is running, or nil between attempts.
+    /// The client that fetches the leader's records in order to rebuild this follower's log. The value is nil while no
+    /// rebuild is running.
     private var reader: ReplicaReader?
-    /// True if the replica fetcher omits this partition from its Fetch requests until this rebuilder lets it resume.
+    /// True while this rebuilder has paused the partition's normal replication. During the pause, the replica fetcher
+    /// omits the partition from its Fetch requests.
     private var isFetchDelayed = false
     private var context: ShardContext { partition.context }
 
@@ -57,12 +60,14 @@ final class ReplicaRebuilder {
 
     // MARK: Following the leader
 
-    /// Returns true if the replica fetcher is allowed to fetch this partition while the follower rebuilds its log. If
-    /// the result is false, the fetcher must wait until the rebuilder signals the fetcher to resume.
+    /// Returns true if normal replication may fetch this partition now.
+    ///
+    /// A follower sometimes pauses normal replication while it replaces its log with a fresh copy of the leader's log.
+    /// If the result is false, the replica fetcher must wait until `resumeFetching` wakes it.
     func admitFetch() -> Bool {
-        // Try to start the rebuild before calling `state.admitFetch`, so that `state` knows whether the rebuild can
-        // run. If the rebuild cannot run, for example because the disk is full, `state` must not pause the follower's
-        // regular fetches.
+        // Try to start rebuilding the log first. If that is impossible, for example because the disk is full, the call
+        // records the obstacle in `state`. `state.admitFetch` needs this information, because it must not pause the
+        // follower's fetches for a rebuild that cannot run.
         startAttemptIfDue()
         let assigned = partition.assigned
         let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
@@ -81,11 +86,11 @@ final class ReplicaRebuilder {
         if logEnd < highWatermark { resumeFetching() }
     }
 
-    /// Makes the log rebuild copy all records below `end` from the leader. Call this method when offset gaps in fetched
-    /// batches show that this follower may have missed tombstones or transaction markers below `end`.
+    /// Handles a follower that may have missed tombstones or transaction markers below `end`.
     ///
-    /// A rebuild attempt cannot extend its offset range after it has finished copying from the leader. If such an
-    /// attempt has not copied up to `end`, this method abandons the attempt.
+    /// If the follower is building a replacement for its log, it must now copy all records below `end` from the leader.
+    /// If the copy from the leader has already finished below `end`, it cannot be extended, so this method discards the
+    /// replacement log.
     func missedRecords(below end: Offset) {
         if state.replacement?.extendLeaderSection(to: end) == false {
             partition.abandonCopyFromLeader()
@@ -124,12 +129,11 @@ final class ReplicaRebuilder {
             partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
-        // Only a limited number of rebuilds can run at a time. Report a delay if this rebuild has waited too long to
-        // start.
+        // A rebuild (a new copy of the log from the leader) may have to wait, because only a limited number of rebuilds
+        // can run at a time. Report a long wait as a problem.
         //
-        // Do not report the delay if the rebuild is needed only because the leader's compaction removed tombstones or
-        // transaction markers before this follower copied them. Such a follower is allowed to join the ISR while it
-        // waits.
+        // The exception is a follower that may merely have missed tombstones or transaction markers
+        // (`.missedCompaction`). Its wait is not reported, because that follower can join the ISR in the meantime.
         let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
         state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
@@ -143,16 +147,19 @@ final class ReplicaRebuilder {
         partition.copyFromLeader(for: self)
     }
 
-    /// Returns `.noSpace` if the disk is too full for a rebuild attempt, and nil otherwise. An attempt starts only with
-    /// free space for twice the log's size. It is aborted when less than half the log's size is free, so that producers
-    /// do not find the disk full.
+    /// Checks whether the disk has space to rebuild the log, which means building a second copy to replace it. Returns
+    /// `.noSpace` if the disk is too full, and nil otherwise.
+    ///
+    /// To start, a rebuild needs free space of twice the log's size. A running rebuild is aborted if the free space
+    /// falls below half the log's size, so that space remains for producers.
     private func findObstacle(isStarting: Bool) -> LogRebuild.Obstacle? {
         let size = partition.log.size
         let bytes = (isStarting ? 2 * size : size / 2) + LogDirectoryHandle.freeBytesMin
         return partition.hasFreeBytes(bytes, in: partition.rebuildDirectory) ? nil : .noSpace
     }
 
-    /// Aborts the current rebuild attempt and discards its future log. The replica keeps its current log.
+    /// Aborts the attempt to replace this replica's log with a new copy of the leader's log. The new copy is discarded,
+    /// and the replica keeps its current log.
     func fail(_ obstacle: LogRebuild.Obstacle) {
         guard reader != nil else { return }
         attemptEnded(failure: obstacle)
@@ -254,11 +261,11 @@ final class ReplicaRebuilder {
         }
     }
 
-    /// Aborts the rebuild attempt, and truncates the current log to the offset at which it diverges from the leader's
-    /// log, according to `response`.
+    /// Handles a response in which the leader reports a log divergence. This method stops building a new copy of the
+    /// leader's log, and truncates the follower's current log at the divergence.
     ///
-    /// Normally the replica fetcher finds a divergence and truncates the log. During a rebuild, however, the follower
-    /// can pause its regular fetches in order to stay out of the ISR. The paused fetcher would not find the divergence.
+    /// Normally the replica fetcher truncates a diverged log. However, that fetcher may be paused while the new copy is
+    /// built, so that the follower stays out of the ISR. A paused fetcher would not find the divergence.
     private func truncate(after response: ReplicaReader.Response) {
         partition.abandonCopyFromLeader()
         guard let divergence = response.divergence else { return }
@@ -278,9 +285,10 @@ final class ReplicaRebuilder {
         case .failure(let failure): fail(.failure("the leader returned \(failure.cause)"))
         case .success(let response):
             leaderResponded(highWatermark: response.highWatermark)
-            // Fail the log rebuild if it needs records that the leader has not committed yet. An Apache Kafka leader
-            // returns only committed records to the rebuild's Fetch requests. Waiting for the commit could take
-            // forever, because the leader may be unable to commit until this follower is back in the ISR.
+            // This follower is building a new copy of its log from the leader's records. An Apache Kafka leader returns
+            // only committed records for that copy. If the next records are not committed yet, give up instead of
+            // waiting. The wait could last forever, because the leader may need this follower in the ISR before it can
+            // commit.
             if response.records.isEmpty, response.highWatermark <= future.log.logEndOffset {
                 return fail(
                     .failure("the leader has not committed the records that the copy needs"))

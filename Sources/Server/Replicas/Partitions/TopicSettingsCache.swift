@@ -48,8 +48,9 @@ package final class TopicSettingsCache {
         return topicSettings
     }
 
-    /// Disables retention and compaction for `__remote_log_metadata`, whether they are configured for that topic or for
-    /// the broker. A remote segment whose metadata has been removed cannot be read after the next restart.
+    /// Disables retention and compaction for `__remote_log_metadata`, regardless of the topic and broker configs. This
+    /// topic holds the metadata of the remote segments. If retention or compaction removed a segment's metadata, that
+    /// segment would be unreadable after the next restart.
     private func disableCleanup(ofRemoteLogMetadata configuration: inout TopicConfiguration) {
         guard
             configuration.retention != nil || configuration.retentionBytes != nil
@@ -68,10 +69,10 @@ package final class TopicSettingsCache {
             ])
     }
 
-    /// Logs a warning that a topic enables tiered storage although this broker has no tiered storage.
+    /// Logs a warning that tiered storage is enabled for a topic, but is not configured on this broker.
     ///
-    /// The broker keeps running (docs/design/storage.md). Its replicas of the topic ignore the local retention
-    /// settings, so these settings cannot delete a record that has not been uploaded yet.
+    /// The broker keeps running (docs/design/storage.md), but cannot upload the topic's records. It therefore ignores
+    /// the topic's local retention settings, which would delete records that were never uploaded.
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,

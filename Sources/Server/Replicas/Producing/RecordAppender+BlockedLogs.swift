@@ -3,7 +3,8 @@ internal import Ports
 internal import ServerCore
 
 extension RecordAppender {
-    /// The interval at which a delayed batch checks whether its partition's log accepts appends again.
+    /// How often the broker checks whether a temporarily blocked log accepts appends again, while a produced batch is
+    /// waiting for that log.
     private static let blockedLogPollInterval = Duration.milliseconds(2)
 
     /// Delays the append of a produced batch while the leader's log is briefly blocked, for example at the end of a

@@ -5,7 +5,8 @@ internal import ServerCore
 /// Lets the followers catch up before a controlled shutdown transfers the leaderships. Otherwise the new leader could
 /// lack records that were acknowledged with `acks=1`, and these records would be lost, as in Kafka.
 extension RecordAppender {
-    /// The longest time for which a slow follower can delay the shutdown, or an `acks=1` response during the shutdown.
+    /// The maximum time that a controlled shutdown waits for the followers to catch up. During the shutdown, `acks=1`
+    /// responses also wait for the followers, with the same time limit.
     static let handoverWaitMax = Duration.milliseconds(500)
     private static let handoverPollInterval = Duration.milliseconds(5)
 

@@ -32,9 +32,9 @@ extension RecordAppender {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // Record NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION. The broker returns the
-                    // recorded error code when it rejects the producer's next batch. That happens after the topic has
-                    // been created, so UNKNOWN_TOPIC_OR_PARTITION would be wrong.
+                    // The broker will reject the producer's next batch with the error that is recorded here. The topic
+                    // may exist by then, so UNKNOWN_TOPIC_OR_PARTITION could be wrong. Record NOT_LEADER_OR_FOLLOWER
+                    // instead.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

@@ -178,9 +178,9 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        // Only the leader may serve a ListOffsets request from another replica. By default, `validateEpochAndRole`
-        // also lets a follower serve another replica, because a leader fetches from its followers to repair its log.
-        // Passing nil instead of the request's sender makes that method require the leader role.
+        // If the ListOffsets request comes from another replica, only the leader may serve it. Pass nil as the sender
+        // in that case, which makes `validateEpochAndRole` require the leader role. With the real sender, the check
+        // would also succeed on a follower, because replicas may read from followers to repair their logs.
         let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch,
             to: lookup.reader.isFollower ? nil : lookup.reader)

@@ -43,12 +43,11 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
-    /// A report that notifies the broker `leader` of the latency of healthy replicas. The fetcher adds the report to
-    /// its Fetch requests. The value is nil unless the local broker has found `leader` to be slow.
+    /// The latency of healthy replicas, which this fetcher sends to the broker `leader` in its Fetch requests. That
+    /// broker can compare its own latency with this baseline.
     ///
-    /// For example, the local broker A fetches from broker B. For other partitions, A is the leader and B is a
-    /// follower. If B is a slow follower there, A sends B the latency of A's healthy followers. B can then compare its
-    /// own latency with that value.
+    /// Two brokers often replicate in both directions, so `leader` can also be a follower of the local broker's
+    /// partitions. The value is nil unless the local broker has found `leader` to be a slow follower.
     private var referenceLatencyReport: ReferenceLatencyReport? {
         let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
         return slow.map { ReferenceLatencyReport(latency: $0.reference) }

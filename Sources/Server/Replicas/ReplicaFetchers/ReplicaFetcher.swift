@@ -47,7 +47,8 @@ final class ReplicaFetcher {
     var unappliedOffsets: [PartitionKey: FetchResponse.PartitionData] = [:]
     /// The number of partitions waiting for a sync. No request is sent until they are durable.
     var syncing = 0
-    /// The time at which the Fetch response whose records are being synced was received, or nil if no sync is pending.
+    /// The time at which the follower received the current Fetch response. The value is set while the response's
+    /// records are being synced to disk, and is nil otherwise.
     var syncStart: Instant?
     /// The time that the follower needed to sync the records of the latest Fetch response.
     private(set) var lastSyncLatency = Duration.zero

@@ -44,8 +44,7 @@ struct RetriableErrorTracker {
 
     private struct Rejection {
         let reason: ErrorCode
-        /// The log end offset at the time when the broker rejected the producer's batch. The property `reason` holds
-        /// the error code of that rejection.
+        /// The log end offset at the time when the broker rejected a batch with the error `reason`.
         let logEnd: Offset
         /// The producer's last rejected batch. This is either the batch that failed with `reason`, or a later batch
         /// that was already in flight.
@@ -93,11 +92,12 @@ struct RetriableErrorTracker {
         return isSequenceGap ? earlier.reason : reason
     }
 
-    /// Returns true if the batch that the producer sent before `batch` was rejected and is certainly missing from the
-    /// log. The leader calls this method if the log has no state for the producer.
+    /// Returns true if the producer's previous batch was rejected and is certainly missing from the log. Appending
+    /// `batch` would then leave a sequence gap. The leader calls this method if the log has no state for the producer.
     ///
-    /// Only a rejection during this broker's current leadership counts. After an older rejection, the producer may have
-    /// written the rejected batch through another leader, and the producer's state may have expired since then.
+    /// A rejection from before this broker's current leadership is ignored, because the producer may have retried
+    /// successfully on another leader. The lack of producer state does not rule out such a retry, because that state
+    /// can expire.
     ///
     /// - Parameter epochStart: The offset at which this broker's current leadership began.
     func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {

@@ -19,9 +19,8 @@ package struct SlowDiskReport: Equatable {
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 
-    /// Measurements that confirm that the reporting broker's disk is slow. They come from the partitions that this
-    /// broker leads. `latency` is the latency of the broker's own disk. `reference` is the latency of the healthy
-    /// replicas of the same partitions.
+    /// Two latencies that show that a broker's disk is slow. `latency` is the latency of that disk. For comparison,
+    /// `reference` is the latency of healthy replicas. The broker measures both values on the partitions that it leads.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration

@@ -26,7 +26,10 @@ package final class FetchSessionBudget: Sendable {
         usageByShard.withLock { $0[index] = (consumers, followers) }
     }
 
-    /// Returns the node-wide usage of the followers if `ofFollowers` is true, and of all other clients otherwise.
+    /// Returns the total numbers of fetch sessions and cached partitions on this node.
+    ///
+    /// - Parameter ofFollowers: True to count the sessions of followers, or false to count the sessions of all other
+    ///   clients.
     func total(ofFollowers: Bool) -> Usage {
         usageByShard.withLock { all in
             all.reduce(into: Usage()) { total, shard in

@@ -13,7 +13,9 @@ enum FetchSessionLimits {
     /// deleted.
     static let unknownPartitionsMax = 1_000
     /// The maximum total number of partitions in a broker's consumer fetch sessions. A broker with little memory uses a
-    /// lower limit. Consumer sessions and follower sessions together can hold twice the broker's limit.
+    /// lower limit.
+    ///
+    /// A second limit applies to the consumer sessions and follower sessions combined. It is twice the consumer limit.
     static let partitionsMax = 500_000
     /// The number of fetch session slots that this broker provides to followers, for each log directory of each
     /// registered broker.

@@ -36,7 +36,8 @@ package struct RepeatedFailureDetector {
     package static let reportInterval = Duration.seconds(60)
     /// The minimum number of failed requests before a failure is reported.
     package static let countMin = 3
-    /// The maximum number of tracked failures. Further failures are ignored until a tracked failure has ended.
+    /// The maximum number of distinct failures that the detector tracks at the same time. At this limit, the detector
+    /// ignores new failures until a tracked failure stops recurring.
     package static let trackedMax = 256
 
     private struct History {

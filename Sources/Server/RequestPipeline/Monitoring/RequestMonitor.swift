@@ -8,9 +8,10 @@ private import Synchronization
 internal import Telemetry
 internal import Wire
 
-/// The observer of the responses that one shard sends to its clients. It logs recurring request failures, reports
-/// failed requests and blocked clients to the health checks, and writes the audit log. Any event loop may call its
-/// methods.
+/// Monitors the responses that the broker sends on the client connections of one event loop.
+///
+/// The monitor logs recurring request failures and writes the audit log. It also reports failed requests and blocked
+/// clients to the health checks. Its methods are thread-safe.
 package final class RequestMonitor: Sendable {
     /// The properties of a request that the monitor logs.
     struct Request {
@@ -133,8 +134,10 @@ package final class RequestMonitor: Sendable {
         return failure
     }
 
-    /// Records that a consumer's fetch has returned no records, although the log of `partition` has more records.
-    /// `offset` is the end of the records that the consumer may read.
+    /// Records that a consumer is blocked. Its fetch was empty, because it is not yet allowed to read the remaining
+    /// records of `partition`.
+    ///
+    /// - Parameter offset: The offset up to which the consumer is allowed to read.
     func consumerWaited(_ request: Request, partition: String, offset: Offset, cause: String) {
         let key = RepeatedFailureDetector.Key(
             api: .fetch, error: .none, resource: "\(partition)@\(offset.rawValue)")

@@ -98,8 +98,9 @@ public final class Authorizer: Sendable {
                 isAllowed = true
             }
         }
-        // DELETE on the cluster overrides the ACLs of every topic, so it requires an explicit ACL, even with
-        // `allow.everyone.if.no.acl.found`.
+        // DELETE on the cluster resource always requires an explicit ACL, even if `allow.everyone.if.no.acl.found` is
+        // set. The reason is that this permission lets a principal delete any topic, regardless of the topic's own
+        // ACLs.
         if kind == .cluster, operation == .delete { return isAllowed }
         return isAllowed || !hasAcl && settings.allowsEveryoneIfNoAclFound
     }

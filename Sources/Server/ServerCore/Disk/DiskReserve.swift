@@ -28,8 +28,8 @@ public final class DiskReserve: Sendable {
         /// may use all of the reserved space.
         case metadata
 
-        /// The amount of reserved disk space that this kind of write must leave for more important writes. The unit is
-        /// `1 / stepCount` of the whole reserved space.
+        /// The part of the reserved disk space that this kind of write must leave for more important writes. The
+        /// reserved space is divided into `stepCount` equal steps, and the value is a number of steps.
         fileprivate var keptSteps: Int64 {
             switch self {
             case .coordinatorState: DiskReserve.stepCount / 2
@@ -62,7 +62,8 @@ public final class DiskReserve: Sendable {
     /// The reserved disk space is divided into equal parts, called steps. This value is the number of steps that are
     /// still allocated on disk. The mutex also serializes all changes to the file that reserves the space.
     private let heldSteps: Mutex<Int64>
-    /// Called before reserved space is released, so that the owner can stop ordinary writes from using that space.
+    /// A callback that runs before reserved disk space is released. It lets the log directory block ordinary writes,
+    /// which would otherwise use up the released space.
     private let releasing: @Sendable () -> Void
 
     /// Creates a disk reserve, which is a file in `directory` that holds space for important writes when the disk is
@@ -110,7 +111,8 @@ public final class DiskReserve: Sendable {
         size - heldSteps.withLock { $0 } * stepSize + tails.missingDiskBytes
     }
 
-    /// The number of free inodes that `allocate` needs to restore the full reserve.
+    /// The number of inodes that should be reserved for use on a full disk, but are not currently reserved. `allocate`
+    /// needs this many free inodes to refill the reserve.
     public var missingInodes: Int64 {
         reservesInodes ? Self.stepCount - heldSteps.withLock { $0 } : 0
     }
@@ -130,7 +132,8 @@ public final class DiskReserve: Sendable {
         heldSteps.withLock { $0 >= purpose.keptSteps }
     }
 
-    /// Allocates the complete reserve. Blocks on disk I/O. Throws `noSpace` if the disk is full.
+    /// Preallocates all the disk space that the node reserves for essential writes on a full disk. Blocks on disk I/O.
+    /// Throws `noSpace` if the disk has too little free space.
     public func allocate() throws(FileError) {
         try heldSteps.withLock { steps throws(FileError) in
             for step in 0..<Self.stepCount where reservesInodes {

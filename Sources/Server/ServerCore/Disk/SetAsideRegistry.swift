@@ -24,9 +24,11 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
-    /// For each online log directory, the value that `changeCount` had when the directory's last completed scan began.
-    /// A scan lists the records that were removed from the directory's logs but kept on disk. A directory needs a new
-    /// scan if its value is below the current `changeCount`.
+    /// Tracks which online log directories need a new scan. A scan lists the records that the broker has removed from
+    /// its logs but has kept on disk.
+    ///
+    /// Each value is the `changeCount` at the start of the directory's last completed scan. If `changeCount` has grown
+    /// since then, the directory needs a new scan.
     private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
@@ -66,18 +68,18 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Records a completed scan of `directory`. A scan lists the records that were removed from the directory's logs
-    /// but are still kept on disk.
+    /// Updates the scan status of a log directory. A scan finds the records that the broker has removed from its logs
+    /// but still keeps on disk.
     ///
-    /// - Parameter changeCount: The value of the property `changeCount` when the scan began. The directory needs
-    ///   another scan once that property is higher. Pass -1 if the directory has not been scanned yet. Pass nil if the
-    ///   directory needs no more scans.
+    /// - Parameter changeCount: The number of scan requests (`self.changeCount`) at the start of the completed scan.
+    ///   Any later request makes another scan necessary. Pass -1 if the directory has not been scanned yet. Pass nil if
+    ///   the directory needs no more scans.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
 
-    /// The number of log directories whose set-aside store still has to be scanned. A set-aside store keeps records
-    /// that were removed from the logs. Until the scan completes, this registry may not list everything in that store.
+    /// The number of log directories that still have to be scanned for saved copies of removed records. Until these
+    /// scans have finished, this registry may not list all such copies.
     public var pendingScanCount: Int {
         scannedChanges.withLock { $0.values.count { $0 < changeCount } }
     }
@@ -124,24 +126,25 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// A text summary of this broker's removed and damaged records, for the health checks. Records that the broker has
-    /// removed from its logs are kept in the *set-aside store* (docs/design/replication.md).
+    /// A text summary of this broker's removed and damaged records, for the health checks. When the broker removes
+    /// records from a log, it can keep them on disk in the *set-aside store* (docs/design/replication.md).
     ///
     /// Each line describes one category of records, and has four tab-separated fields:
     ///
     /// 1. The label of the category.
     /// 2. The number of entries.
-    /// 3. The total size in bytes for entries of the set-aside store, and 0 for the other categories.
+    /// 3. The total size in bytes for removed records, or 0 for the other categories.
     /// 4. Descriptions of the first few entries, joined by `", "`. Each starts with the partition name and a space.
     ///
     /// The labels are:
     ///
-    /// - A `SetAsideImpact` value, for entries of the set-aside store. The value indicates whether the records were
-    ///   committed. The oldest entries come first.
+    /// - A `SetAsideImpact` value, for removed records. The value indicates whether the records were committed. The
+    ///   oldest entries come first.
     /// - `missing` or `corrupt`, for damaged records that have not been repaired.
-    /// - `unconfirmed`, for a special line that describes no records. It means that this broker deletes no data until
-    ///   an operator confirms a recovery of the controller quorum. Its second field is the number of log directories
-    ///   whose set-aside store has not been scanned yet.
+    ///
+    /// The summary can also have a status line with the label `unconfirmed`. This line means that the broker has
+    /// suspended deletions until an operator confirms a recovery of the controller quorum. Its second field is the
+    /// number of set-aside stores (one per log directory) that the broker has not scanned yet.
     public var summary: String {
         // Count the pending scans before reading the entries. In the opposite order, a scan could finish between the
         // two reads, and the summary would show an incomplete list of entries together with no pending scan.

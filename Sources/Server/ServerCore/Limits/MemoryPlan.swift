@@ -17,9 +17,11 @@ public struct MemoryPlan: Sendable {
     static let bytesPerConnection = 32 << 10
     /// The estimated memory of one partition in a fetch session.
     static let bytesPerSessionPartition = 256
-    /// The bounds on the default number of data event loops. The number has an upper bound because a container without
-    /// a CPU limit sees all processors of its host. Each loop has its own replica fetchers, so more loops raise the
-    /// cost of the same traffic.
+    /// The bounds on the default number of event loops that serve clients and partitions. The default depends on the
+    /// number of processors.
+    ///
+    /// A container without a CPU limit sees all processors of its host, so it could start too many loops without the
+    /// upper bound. Extra loops add overhead, because each loop has its own replica fetchers.
     private static let defaultDataLoopCounts = 2...8
 
     /// The bytes that the broker process may use, or nil if it has no limit.

@@ -99,7 +99,8 @@ public final class NodeHealth: Sendable {
     /// The descriptions of the unusable logs of all data loops, sorted by partition name.
     var unusableLogs: [String] { state.withLock { $0.unusableLogs.values.flatMap { $0 } }.sorted() }
 
-    /// Records that the metadata loop is responsive. That loop calls this method at its start and once a second.
+    /// Records that the metadata loop (the event loop that replays the metadata log) is responsive. The loop calls this
+    /// method when it starts, and every second after that.
     public func metadataLoopRan(at now: Instant) {
         state.withLock { state in
             state.startedAt = state.startedAt ?? now
@@ -107,7 +108,8 @@ public final class NodeHealth: Sendable {
         }
     }
 
-    /// Records that the quorum loop is responsive. That loop calls this method at its start and once a second.
+    /// Records that the quorum loop (the event loop that runs Raft and the heartbeats) is responsive. The loop calls
+    /// this method when it starts, and every second after that.
     public func quorumLoopRan(at now: Instant) {
         state.withLock { $0.quorumLoopRan = now }
     }
@@ -179,13 +181,15 @@ public final class NodeHealth: Sendable {
         let (metadataDelay, dataDelay) = state.withLock { state in
             var oldest = now
             for case let run? in state.dataLoopsRan where run < oldest { oldest = run }
-            // The quorum loop appends to the metadata log, so a frozen metadata disk may block only the quorum loop.
+            // Check both event loops that handle metadata. The metadata loop replays the metadata log, and the quorum
+            // loop runs Raft and appends to that log. A frozen disk may block the quorum loop while the metadata loop
+            // keeps running.
             let metadataRun = min(state.metadataLoopRan ?? now, state.quorumLoopRan ?? now)
             return (now - metadataRun, now - oldest)
         }
         guard max(metadataDelay, dataDelay) > limit else { return nil }
-        // Name the disk as the likely cause. The event loops write to the partition logs themselves, so a frozen file
-        // system can block an event loop even if no stalled sync has been detected.
+        // The message mentions the disk, because a stalled disk is the likely cause. The event loops write to log files
+        // directly, so a frozen file system can block a loop even if the node has not detected a stalled fsync.
         return metadataDelay > limit
             ? "the event loop that writes to \(metadataDirectory) has been blocked for "
                 + "\(metadataDelay.components.seconds) s, usually because that disk is stalled"
@@ -196,7 +200,7 @@ public final class NodeHealth: Sendable {
 // MARK: - Health data
 
 extension NodeHealth {
-    /// Returns the time since the node has started its metadata loop.
+    /// Returns the node's uptime, measured from the start of the event loop that replays the metadata log.
     package func uptime(at now: Instant) -> Duration {
         state.withLock { max(now - ($0.startedAt ?? now), .zero) }
     }
@@ -235,7 +239,8 @@ extension NodeHealth {
         state.withLock { $0.hasServedClient = true }
     }
 
-    /// Discards the evidence that clients reach this broker, because its advertised address has changed.
+    /// Clears the flag which records that a client has reached this broker. Call this method when the broker's
+    /// advertised address changes, because the flag applies only to the old address.
     package func forgetClients() { state.withLock { $0.hasServedClient = false } }
 
     /// Records the result of this broker's attempt to connect to its own advertised address.
@@ -258,15 +263,16 @@ extension NodeHealth {
         }
     }
 
-    /// Gives `body` exclusive access to the tracker of the partitions and coordinators whose requests keep failing.
+    /// Gives `body` exclusive access to the `RequestFailureTracker`, which tracks repeated request failures for each
+    /// partition and coordinator.
     package func withRequestFailures<Result: Sendable>(
         _ body: (inout RequestFailureTracker) -> Result
     ) -> Result {
         requestFailures.withLock { body(&$0) }
     }
 
-    /// Gives `body` exclusive access to the tracker of the failures of listeners, APIs and background tasks. `body`
-    /// must not log.
+    /// Gives `body` exclusive access to the `SustainedFailureTracker`, which tracks failures of listeners, APIs and
+    /// background tasks. `body` must not log, because logging a failure takes the same lock.
     package func withSustainedFailures<Result: Sendable>(
         _ body: (inout SustainedFailureTracker) -> Result
     ) -> Result {
@@ -316,8 +322,8 @@ extension NodeHealth {
         }
     }
 
-    /// Returns the latest measured disk usage of a directory. The result always has the state `online`, which the
-    /// caller must correct if necessary.
+    /// Returns the latest measured disk usage of a directory. This method does not check the directory's state, and
+    /// always reports `online`. If the directory is in another state, the caller must set that state in the result.
     package func directory(at path: String, now: Instant) -> DirectoryHealthData {
         let usage = disks.withLock { $0[path] }
         return DirectoryHealthData(

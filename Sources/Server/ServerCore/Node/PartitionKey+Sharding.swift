@@ -1,15 +1,18 @@
 internal import Model
 
 extension PartitionKey {
-    /// Returns the index of the shard that owns this partition on a broker with `shardCount` shards (decision 0510).
+    /// Returns the index of the shard (event loop) that owns this partition on a broker with `shardCount` shards
+    /// (decision 0510).
     ///
-    /// A topic's partitions are divided into blocks of `shardCount` consecutive partitions. Each block has one
-    /// partition on every shard, so the topic spreads evenly. A hash of the topic ID and the block number rotates the
-    /// assignment within each block. Without that rotation, the leaders on one broker would use only some shards,
-    /// because the controller assigns leaders to brokers in a similar round-robin order.
+    /// A simple `partition % shardCount` would be unbalanced. The controller also assigns leaders to brokers in
+    /// round-robin order, so a broker's leaders could all land on a few shards.
     ///
-    /// Brokers with the same number of shards compute the same index. All partitions that one shard of a follower
-    /// fetches are therefore on one shard of the leader. The index appears in no file and in no request.
+    /// This method therefore divides a topic into blocks of `shardCount` consecutive partitions. A hash of the topic ID
+    /// and the block number selects the shard of a block's first partition. The rest of the block follows in
+    /// round-robin order.
+    ///
+    /// If a leader and a follower have the same number of shards, they compute the same index. Each shard of the
+    /// follower then fetches from only one shard of the leader. The index appears in no file and in no request.
     func shardIndex(shardCount: Int) -> Int {
         // Convert by bit pattern, because a request can contain a negative partition number, which must not trap.
         let (block, position) = UInt32(bitPattern: partition)

@@ -23,8 +23,8 @@ public final class ReplicaHistory: Sendable {
     /// The maximum size of `deletedTopics`. Further topic deletions are not recorded. If the broker still has a log of
     /// such an unrecorded topic, it keeps that log as a stray log.
     private static let deletedTopicsMax = 100_000
-    /// The metadata offset of the latest quorum recovery, or nil if the quorum was never recovered. `topics` contains
-    /// only the replica assignments since that recovery.
+    /// The metadata offset of the latest disaster recovery of the controller quorum, or nil if there was no such
+    /// recovery. `topics` contains only the replica assignments since that recovery.
     private let recoveryOffset = Mutex<Offset?>(nil)
 
     private let followsCleanShutdown = Atomic(false)
@@ -38,15 +38,16 @@ public final class ReplicaHistory: Sendable {
     public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
         let recovery = image.recoveryOffset
         if recoveryOffset.withLock({ exchange(&$0, with: recovery) }) != recovery {
-            // The metadata quorum has gone through a disaster recovery, which can lose recent replica assignments.
-            // Discard the history. Otherwise the history could list a replica that the recovered metadata lacks, and
-            // this broker would wrongly conclude that the replica was moved to another broker.
+            // Clear the recorded replica assignments, because the metadata quorum has gone through a disaster recovery.
+            // Such a recovery can lose recent assignments. If this broker kept a lost assignment in its history, the
+            // broker would wrongly conclude that the replica was moved to another broker.
             topics.withLock { $0 = [:] }
             deletedTopics.withLock { $0 = [] }
         }
         for record in records {
             if case .topic(let created) = record {
-                // An undeleted topic is created again with its former ID, so it no longer counts as deleted.
+                // Restoring a deleted topic creates the topic again with the same ID. The topic must then no longer
+                // count as deleted.
                 deletedTopics.withLock { _ = $0.remove(TopicID(created.topicID)) }
             } else if case .partition(let created) = record {
                 update(PartitionKey(TopicID(created.topicID), created.partitionID), image, node)

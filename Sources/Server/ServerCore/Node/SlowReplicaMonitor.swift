@@ -45,8 +45,8 @@ public final class SlowReplicaMonitor: Sendable {
         state.withLock { event(&$0.detector) }
     }
 
-    /// Passes an event to the detector, and then publishes which replicas are slow. Use this method for events that can
-    /// change the set of slow replicas.
+    /// Runs the closure `event` on the `SlowReplicaDetector`, and then reports the slow replicas in the metrics and the
+    /// server log. Use this method instead of `record` if the closure can change which replicas count as slow.
     public func update(_ event: (inout SlowReplicaDetector) -> Void) {
         guard threshold != nil else { return }
         state.withLock { state in

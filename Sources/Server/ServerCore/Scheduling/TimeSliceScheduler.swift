@@ -1,13 +1,13 @@
 public import Model
 public import Ports
 
-/// A scheduler that divides the time of one event loop into time slices, which the requests share. Used only on that
-/// loop.
+/// A scheduler that keeps request handling from blocking an event loop for too long (docs/design/requests.md). Use the
+/// scheduler only on that loop.
 ///
-/// If the current time slice is used up, further work for a request is queued here as a job. In each event loop
-/// iteration, the scheduler runs queued jobs for one time slice. Between two slices, the loop can poll its sockets and
-/// fire its timers (docs/design/requests.md). The queues hold at most one job for each connection and for each request
-/// in flight.
+/// Requests run in time slices. Once the current slice is used up, the remaining work is queued as jobs, so that the
+/// loop can poll its sockets and fire its timers. Each later loop iteration runs queued jobs for one slice.
+///
+/// At most one job is queued for each connection and for each request in flight.
 public final class TimeSliceScheduler {
     /// The length of a time slice. A job that has started runs to its end.
     static let sliceMax = Duration.milliseconds(20)

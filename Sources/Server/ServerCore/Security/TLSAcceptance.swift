@@ -1,8 +1,9 @@
 private import Synchronization
 
-/// Tracks whether a listener's current certificate and truststore are known to work, which is the case once a producer
-/// or a consumer has connected with them. From then on, a failed TLS handshake normally counts as the client's fault
-/// and not as the node's fault. Usable from any thread.
+/// Tracks whether a listener's current certificate and truststore are known to work. Thread-safe.
+///
+/// One successful connection from a producer or a consumer shows that they work. After that connection, the node
+/// normally treats a failed TLS handshake as a problem of the client.
 package final class TLSAcceptance: Sendable {
     private let state = Mutex((generation: 0, isAccepted: false))
 

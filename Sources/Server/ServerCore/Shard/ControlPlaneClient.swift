@@ -13,8 +13,9 @@ public protocol ControlPlaneClient: AnyObject, SendableMetatype {
     func assign(_ key: PartitionKey, to directory: DirectoryID)
     /// Reports to the active controller that a transaction which wrote to a deleted topic was committed.
     func reportCommit(of producer: ProducerID, inDeletedTopic topic: TopicID)
-    /// Sends a tagged field to the active controller, in an AssignReplicasToDirs request without assignments.
-    /// `completion` receives the tagged fields of the response.
+    /// Sends a Martlet-specific message to the active controller. The message travels as a tagged field of an
+    /// AssignReplicasToDirs request that contains no assignments. `completion` receives the tagged fields of the
+    /// response.
     func sendExtension(
         _ field: RawTaggedField,
         _ completion: @escaping (Result<[RawTaggedField], PeerError>) -> Void

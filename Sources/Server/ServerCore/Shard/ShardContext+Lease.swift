@@ -9,13 +9,14 @@ extension ShardContext {
     private static let leaseWaitMax = Duration.seconds(1)
     private static let leasePollInterval = Duration.milliseconds(20)
 
-    /// Waits for proof that the broker held its lease at the time of this call, and then calls `body` with true. Calls
-    /// `body` with false if the wait times out or `isCancelled` returns true.
+    /// Waits until the broker's lease is confirmed, and then calls `body` with true. Calls `body` with false if the
+    /// wait times out or `isCancelled` returns true.
     ///
-    /// While the broker holds its lease, it can assume that the controller has not replaced it as a partition leader.
-    /// Heartbeats to the controller renew the lease. A successful heartbeat that was sent after this call proves that
-    /// the broker was unfenced at the time of the call. The proof holds even if the response arrives so late that the
-    /// lease has expired again when `body` runs. Raft's ReadIndex uses the same argument.
+    /// The lease is a period in which the broker can assume that it is still the leader of its partitions. Each
+    /// successful heartbeat to the controller renews the lease.
+    ///
+    /// As in Raft's ReadIndex, the lease has to cover only the time of this call, not the time at which `body` runs.
+    /// Any successful heartbeat sent after this call is therefore sufficient, even if its response arrives late.
     ///
     /// The timeout is extended while the controller responds slowly, and during a controller failover.
     public func whenLeased(

@@ -3,7 +3,7 @@ internal import Ports
 package import Telemetry
 
 extension ShardContext {
-    /// The time for which the node collects the events of partitions before it logs their summary.
+    /// How long the node collects similar log events from different partitions before it logs them as one summary line.
     private static let summaryDelay = Duration.milliseconds(500)
 
     /// Logs an event that usually occurs for many partitions at once. The node writes one INFO line, the summary, for

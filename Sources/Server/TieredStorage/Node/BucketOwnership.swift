@@ -50,8 +50,9 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(let owner, _) = $0 { owner } else { nil } }
     }
 
-    /// The reason why the latest ownership check has denied this broker's cluster the use of its path in the tiered
-    /// storage bucket. The value is nil if the check has succeeded, or if the owner is not known yet.
+    /// The reason why the latest ownership check has denied this cluster. The check determines whether the cluster owns
+    /// its key prefix in the tiered storage bucket. The value is nil if this cluster is the owner, or if the owner is
+    /// not known yet.
     var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
         state.withLock {
             guard case .denied(_, let reason, let failure) = $0 else { return nil }
@@ -59,16 +60,16 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the owner object if this broker is allowed to try an automatic takeover, and nil otherwise. The owner
-    /// object is stored in the bucket, and names the cluster that owns the key prefix. A takeover replaces that object,
-    /// and an automatic takeover does so without an operator's confirmation.
+    /// Returns the recorded owner of the bucket's key prefix, if this broker may try to take over the prefix without an
+    /// operator's confirmation. Returns nil otherwise.
     ///
-    /// The result is nil if no takeover is needed, because the broker is already confirmed as a member of the owning
-    /// cluster. Otherwise, an automatic takeover is allowed if all of these conditions hold:
+    /// All of these conditions must hold:
     ///
     /// - Automatic takeovers are enabled.
-    /// - The owner object contains this cluster's ID.
-    /// - The owner object has no ownership token, or has a token that is also in this cluster's metadata.
+    /// - This broker is not yet confirmed as a member of the owning cluster.
+    /// - The recorded owner has the same cluster ID as this broker.
+    /// - If the bucket stores an ownership token (a random value that proves ownership), this cluster's metadata
+    ///   contains the same token.
     func claimableOwner(in context: ShardContext) -> BucketOwner? {
         guard context.takesOverAutomatically else { return nil }
         let owner: BucketOwner? = state.withLock {
@@ -82,11 +83,11 @@ final class BucketOwnership: Sendable {
         return denial == nil ? owner : nil
     }
 
-    /// Returns an `unconfirmedOwner` failure while the broker waits for an operator to confirm that its cluster owns
-    /// the bucket. Returns nil otherwise.
+    /// Returns an `unconfirmedOwner` failure if an operator must still confirm that this cluster owns the bucket.
+    /// Returns nil otherwise.
     ///
-    /// The confirmation is needed when the bucket names this cluster as its owner, but the brokers may be running on
-    /// copies of the real owner's disks.
+    /// The bucket records which cluster owns it. But a clone that was started from copies of the owner's disks looks
+    /// the same as the owner. An operator must therefore confirm the ownership if this cluster might be such a clone.
     func unconfirmedFailure(in context: ShardContext) -> RemoteLogFailure? {
         guard !context.takesOverAutomatically,
             state.withLock({ if case .owned(_, false) = $0 { true } else { false } })

@@ -82,9 +82,11 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
         }
     }
 
-    /// Adds `tokens` to the cluster config `remote.log.storage.owner.tokens`, or removes them from that config. The
-    /// cluster may change the tiered storage bucket only if the config contains the ownership token that is stored in
-    /// the bucket. Calls `then` on the loop of `context`.
+    /// Adds `tokens` to the cluster config `remote.log.storage.owner.tokens`, or removes them from that config. Calls
+    /// `then` on the event loop of `context`.
+    ///
+    /// A token is a random value that proves that this cluster owns the tiered storage bucket. The bucket stores the
+    /// current token. The cluster may modify the bucket only if the config contains the same token.
     func changeOwnerTokens(
         _ operation: ListConfigOperation, _ tokens: [String], in context: ShardContext,
         then: @escaping Completion

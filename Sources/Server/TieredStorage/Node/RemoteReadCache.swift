@@ -85,7 +85,7 @@ final class RemoteReadCache: Sendable {
         var bytes = 0
         var loadCount = 0
         var useCount = 0
-        /// The total size of the entries that have unread records.
+        /// The total size in bytes of the cached blocks of records that no reader has read to the end yet.
         var unreadBytes = 0
         /// The time at which `releaseAbandonedRecords` next examines the entries.
         var nextSweep = Instant.zero
@@ -108,8 +108,8 @@ final class RemoteReadCache: Sendable {
             store(entry, for: key)
         }
 
-        /// Allows the cache to evict unread records that no reader has requested for `abandonmentTime`. The cache
-        /// evicts read records before unread records, so this method marks the abandoned records as read.
+        /// Marks abandoned cache entries as read, so that the cache evicts them before unread entries. An entry is
+        /// abandoned if no reader has requested it for longer than `abandonmentTime`.
         mutating func releaseAbandonedRecords(now: Instant) {
             guard nextSweep <= now else { return }
             nextSweep = now + protectionTime
@@ -161,7 +161,8 @@ final class RemoteReadCache: Sendable {
     static let deliveredBytesPerUnreadByte = 5
 
     let bytesMax: Int
-    /// The preferred size in bytes of a block. A block is the largest download that a cache miss can start.
+    /// The preferred size in bytes of the blocks in which remote segments are downloaded. A cache miss downloads at
+    /// most one block.
     let blockBytes: Int
     /// The pool of the buffers that hold downloaded records. Its limits are chosen for a cache of the default size:
     ///
@@ -209,22 +210,22 @@ final class RemoteReadCache: Sendable {
             bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
     }
 
-    /// Returns true if a fetch may start to download `size` bytes of compressed or encrypted chunks
+    /// Returns true if a fetch may start to download `size` bytes of a compressed or encrypted segment
     /// (docs/design/tiered-storage.md).
     ///
-    /// A chunk must be downloaded as a whole, and the cache may be too small to hold one chunk for each partition of a
-    /// consumer. This method returns false when the cache is nearly full of unread records, so that the consumer reads
-    /// the cached chunks first.
+    /// Such a segment is stored in chunks, and each chunk must be downloaded as a whole. If a consumer reads many
+    /// partitions, new chunks could evict chunks that the consumer has not read yet. The result is therefore normally
+    /// false while the cache is nearly full of unread records.
     ///
-    /// A fetch that has already waited and has found no records is an exception. Such a fetch may download chunks into
-    /// a nearly full cache, even if that evicts unread records.
+    /// - Parameter hasWaited: True if the fetch has already waited and still has no records. Such a fetch may download
+    ///   into a nearly full cache, unless too many downloads are running.
     func admitsChunks(size: Int, hasWaited: Bool, now: Instant) -> Bool {
         let unread = unreadBytes(now: now)
         if unread == 0 || unread + size <= bytesMax / 4 * 3 { return true }
         return hasWaited && state.withLock { $0.loadCount < max(bytesMax / 8 / size, 1) }
     }
 
-    /// Shrinks a cache entry to its bytes from `position` on, because its reader no longer needs the earlier bytes.
+    /// Discards the bytes before `position` from a cache entry, because the entry's reader no longer needs them.
     func keepEnd(of records: DownloadedRecords, in segment: UUID, from position: Int, now: Instant)
     {
         let end = DownloadedRecords(endOf: records, from: position)

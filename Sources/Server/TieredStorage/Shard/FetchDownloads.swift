@@ -8,11 +8,11 @@ internal import Model
 /// drop whenever the consumer finishes a partition. A fast consumer of many small partitions would then stay at the
 /// initial limit.
 struct FinishedReads {
-    /// How long this counter remembers the bytes that consumers have read. Each call of `add` restarts this time.
+    /// How long `bytes` stays valid after the last call of `add`.
     ///
-    /// The counted bytes raise the limit for downloads from tiered storage. The broker does not know which consumer
-    /// read the bytes, so all consumers of the topic get the higher limit. A short lifetime ensures that the consumers
-    /// that did not read the bytes get the higher limit only briefly.
+    /// `bytes` counts the topic's recently consumed remote data, and a higher count lets a fetch download more from
+    /// tiered storage. All consumers of the topic share the count, so one fast consumer also raises the limit for the
+    /// other consumers. The short lifetime keeps this side effect brief.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -52,12 +52,12 @@ final class FetchDownloads {
     /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
     /// delay.
     var isProgressing = false
-    /// The bytes that consumers have recently read from finished partitions. A partition is finished when a consumer
-    /// has reached the end of its records in tiered storage. The broker counts these bytes per topic, and this value is
-    /// the highest count among the topics of this fetch.
+    /// The number of bytes that consumers have recently read from finished partitions. A partition is finished once a
+    /// consumer has reached the end of its remote records. The broker keeps one count per topic, and this value is the
+    /// highest count among the topics of this fetch.
     ///
-    /// The more bytes a consumer has read, the more its fetch is allowed to download. Counting the finished partitions
-    /// too lets the download limit keep growing for a consumer that reads many small partitions.
+    /// The more bytes a consumer has read, the more bytes its fetch may download. Without this value, that download
+    /// limit would drop whenever the consumer finishes a partition.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0
@@ -65,8 +65,9 @@ final class FetchDownloads {
 
     init(initialBudget: Int) { self.initialBudget = initialBudget }
 
-    /// Updates the download limit of this fetch with the read progress of one partition. The bytes that the consumer
-    /// has already read raise the limit. The bytes that are downloaded but still unread count against the limit.
+    /// Adjusts the number of bytes that this fetch may download, based on the consumer's progress in one partition. The
+    /// more the consumer has already read, the more the fetch may download. Bytes that are downloaded but still unread
+    /// reduce the allowed amount.
     ///
     /// - Parameter cursor: The position of the partition's next read.
     func addReader(at cursor: SegmentCursor) {
@@ -81,10 +82,11 @@ final class FetchDownloads {
         var credit = budget - unreadBytes
         var postponed: [Miss] = []
         for miss in misses.filter({ !$0.isStarted }) + misses.filter(\.isStarted) {
-            // Start to download a new record batch only if at least half of the fetch's download budget is unused
-            // (`credit`). To continue a partly downloaded batch, any unused budget is enough. Without the stricter rule
-            // for new batches, incomplete batches could fill the whole budget. The fetch could then complete only one
-            // batch at a time.
+            // Postpone the download if `credit`, the unused part of the fetch's download budget, is too low:
+            //
+            // - Continuing the download of a record batch requires only a positive `credit`.
+            // - Starting the download of a new batch requires half of the budget. This rule keeps incomplete batches
+            //   from using up the budget, which would force the fetch to finish them one at a time.
             guard credit >= (miss.isStarted ? 1 : budget / 2) else {
                 postponed.append(miss)
                 continue

@@ -7,48 +7,47 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The periodic task that checks that this cluster owns its key prefix in the bucket (docs/design/tiered-storage.md).
-/// Confined to the event loop of the first shard.
+/// A periodic task that verifies this cluster's ownership of its key prefix in the tiered storage bucket
+/// (docs/design/tiered-storage.md). Use it only on the event loop of the first shard.
 ///
-/// The cluster proves its ownership with a random token, which this task renews. One run of the task adds a new token
+/// The cluster proves its ownership with a random token, which this task renews in two steps. One run adds a new token
 /// to the cluster metadata, so that all brokers receive it. The next run writes the token to the bucket.
 ///
-/// Someone may start a second cluster on copies of this cluster's disks. If that clone renewed the token, it would lock
-/// the original cluster out of the bucket. To prevent this, the bucket stores a list of the original cluster's brokers:
+/// Someone may start a clone of the cluster from copies of its disks. If the clone renewed the token, it would lock the
+/// original cluster out of the bucket. To prevent this, the bucket lists the brokers that may renew the token. A listed
+/// broker adds the other brokers of its cluster to the list.
 ///
-/// - A broker on the list renews the token, and adds the other brokers of its cluster to the list.
-/// - A broker that is not on the list cannot renew the token. It can only write to the bucket a request for ownership
-///   of the prefix. If any broker on the list is running, that broker rejects the request.
+/// An unlisted broker can only ask for ownership, by storing a request in the bucket. Any listed broker that is still
+/// running rejects the request.
 final class OwnerTokenRenewer {
     /// A new random token with which the cluster proves that it owns its key prefix in the bucket. The token has been
     /// added to the cluster metadata, but has not been written to the bucket yet.
     private struct IssuedToken {
         let token: String
-        /// The offset that the broker had reached in the metadata log just before it added this ownership token to the
-        /// cluster metadata.
+        /// This broker's offset in the metadata log, read just before the broker added `token` to the cluster metadata.
         let offset: Offset
-        /// The bucket's ownership record, as this broker read it before it issued `token`. The record names the cluster
-        /// that owns the remote segments. The broker later compares this value with the current record, to detect
-        /// whether another broker has written a new ownership token in the meantime.
+        /// A copy of the bucket's owner object, which identifies the cluster that owns the remote segments. This broker
+        /// read the object before it generated `token`. The broker later compares this copy with the current object, to
+        /// detect whether another broker has written its own token in the meantime.
         let owner: BucketOwner
     }
 
-    /// Staggers the renewal of the bucket's ownership token, so that usually only one broker renews the token.
+    /// The delay that keeps the brokers from all renewing the ownership token at once. The token is a random value in
+    /// the bucket, and proves that this cluster owns the remote segments.
     ///
-    /// When a renewal is due, the active broker with the lowest ID starts immediately. The second broker first waits
-    /// for this many runs of the periodic task, the third broker for twice as many runs, and so on.
+    /// The delay is counted in runs of the periodic renewal task. The active broker with the lowest ID does not wait.
+    /// The second broker waits for 3 runs, the third broker for 6 runs, and so on.
     private static let runsPerRank = 3
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The metadata offset of the latest event that requires a new ownership token. The token is a random value with
-    /// which this cluster proves that it owns its key prefix in the bucket.
+    /// The metadata log offset at which this broker started or a topic's configs last changed, whichever is later.
     ///
-    /// Two events require a new token: the start of this broker, and a change of a topic's configs. If the current
-    /// token was issued at a lower metadata offset than this value, the token is due for renewal.
+    /// The cluster proves with a random token that it owns its key prefix in the bucket. If the current token was
+    /// issued before this offset, the token must be renewed.
     private var changeOffset: Offset?
-    /// The new token that the next run of this task writes to the bucket, or nil if no renewal is in progress. The
-    /// token proves that this cluster owns its key prefix in the bucket.
+    /// A new ownership token that is waiting to be written to the bucket, or nil if there is no such token. An
+    /// ownership token is a random value with which this cluster proves that it owns its key prefix in the bucket.
     private var renewal: IssuedToken?
     /// The number of consecutive periodic checks that found the ownership token due for renewal. The token proves that
     /// this cluster owns its key prefix in the bucket.
@@ -64,12 +63,12 @@ final class OwnerTokenRenewer {
         if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
             changeOffset = context.image.position.lastOffset
         }
-        // If a broker has restarted, update the owner object immediately. The owner object is stored in the bucket, and
-        // lists the incarnation IDs of this cluster's brokers. The brokers use that list to prove that their cluster
-        // owns the remote segments, and is not a clone of the owner.
+        // If a broker has restarted, write its new incarnation ID to the bucket immediately.
         //
-        // Without the update, a rolling restart onto other machines could leave only outdated IDs in the list, and the
-        // proof would fail.
+        // An object in the bucket lists the brokers of the cluster that owns the remote segments. The incarnation IDs
+        // in that list distinguish the owning cluster from a clone. Without the immediate update, a rolling restart
+        // onto other machines could make all listed IDs outdated. This cluster could then no longer prove that it is
+        // the owner.
         let hasNewProcess = delta.brokers.elements.contains {
             delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
         }
@@ -80,13 +79,14 @@ final class OwnerTokenRenewer {
         guard !isRunning, !context.isBucketReadOnly else { return }
         isRunning = true
         let ownership = service.ownership
-        // An object in the bucket names the cluster that owns the key prefix. If this cluster has no remote segments,
-        // do not create that object yet. The first upload creates it.
+        // Check that this cluster owns its key prefix in the bucket. The owner is recorded in a special object, which
+        // `confirm` may create if `mayClaim` is true. A cluster without remote segments does not create that object
+        // until its first upload.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
-            // Claim the key prefix only if `confirm` succeeded in reading the prefix's owner from the bucket. After a
-            // failed read, `ownership` may hold an outdated owner. The failure `.foreignBucket` counts as a successful
-            // read: it means that the owner is another cluster.
+            // Taking over the bucket's key prefix requires up-to-date information about its owner. So try the takeover
+            // only if `confirm` was able to read the owner from the bucket. After a successful read, `failure` is nil
+            // if the owner matches this cluster, and `.foreignBucket` otherwise.
             if renewsToken, failure == nil || failure?.cause == .foreignBucket,
                 let owner = ownership.claimableOwner(in: context)
             {
@@ -99,8 +99,8 @@ final class OwnerTokenRenewer {
                 return finish(ownership.unconfirmedFailure(in: context))
             }
             let next = ownership.confirmingBrokers(in: owner, context)
-            // Update the list of brokers in the bucket's ownership record only while this broker is in contact with the
-            // controller. Otherwise this broker's metadata may have an outdated list of registered brokers.
+            // The bucket stores a list of the brokers of the cluster that owns it. Update that list only while this
+            // broker is in contact with the controller. Without that contact, this broker might write an outdated list.
             if next != owner, context.node.lease.isRenewing(at: context.loop.clock) {
                 let continues = renewsToken && owner.claim != nil
                 ownership.replace(
@@ -113,10 +113,12 @@ final class OwnerTokenRenewer {
         }
     }
 
-    /// Continues the renewal of the token in the same run in which this broker has rejected a clone's claim.
+    /// Renews the token that proves this cluster's ownership of the bucket, right after this broker has rejected a
+    /// takeover request. Such a request comes from a clone, which is a cluster started from copies of this cluster's
+    /// disks.
     ///
-    /// A running clone writes a new claim after each rejection, until a new token fences that clone. If the renewal
-    /// waited for a run that finds no claim, the token might never be renewed.
+    /// The renewal cannot wait until no request is pending, because the clone keeps repeating its request until a new
+    /// token fences the clone.
     private func renewTokenAfterRejection(_ failure: RemoteLogFailure?) {
         let ownership = service.ownership
         guard failure == nil, ownership.isConfirmed, let owner = ownership.owner else {
@@ -147,7 +149,8 @@ final class OwnerTokenRenewer {
 
     private func renewToken(of owner: BucketOwner) {
         guard let issued = renewal.take() else { return startRenewal(of: owner) }
-        // Abandon this renewal if another broker has renewed the ownership token in the meantime.
+        // The bucket holds a random token, which proves that this cluster owns the remote segments. If another broker
+        // has replaced the token since this renewal began, abandon the renewal.
         guard owner.token == issued.owner.token, context.ownerTokens.contains(issued.token) else {
             return finish(nil)
         }
@@ -157,9 +160,11 @@ final class OwnerTokenRenewer {
         service.ownership.replace(with: next, in: context, finish)
     }
 
-    /// True if this cluster can store the random tokens that prove its ownership of the bucket. The tokens are stored
-    /// in a list-valued cluster config that only Martlet knows. An Apache Kafka node cannot perform an APPEND operation
-    /// on an unknown config, so all brokers must run Martlet.
+    /// True if all brokers run Martlet, which is required for storing ownership tokens. An ownership token is a random
+    /// value that proves that this cluster owns the bucket.
+    ///
+    /// A token is stored by an APPEND operation on a Martlet-specific cluster config. An Apache Kafka node does not
+    /// support APPEND for that config.
     private var canStoreTokens: Bool { context.image.allBrokers.allSatisfy { $0.isMartlet } }
 
     private func isDue(_ owner: BucketOwner) -> Bool {

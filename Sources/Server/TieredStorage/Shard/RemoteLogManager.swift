@@ -226,9 +226,8 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func status(of partition: Partition) -> RemoteLogStatus? {
-        // Also return a status if tiered storage is disabled for the topic, but this cluster is not allowed to delete
-        // the topic's remaining remote records. Only the cluster that is registered as the owner of the bucket is
-        // allowed to delete remote records.
+        // Normally, only a partition with tiered storage enabled has a status. `isHeld` is the exception: the partition
+        // still has remote records, and this cluster cannot delete them because it does not own the bucket.
         let isHeld = partition.log.remoteStartOffset != nil && service.ownership.denial != nil
         guard partition.settings.tiering != nil || isHeld,
             partition.role == .leader || partition.isWaitingToLead

@@ -20,8 +20,9 @@ extension TieredPartition {
 
     /// The retention limits for the remote segments. Retention is unlimited in these cases:
     ///
-    /// - The topic is not tiered. It could be a compacted topic, whose old records must not expire.
-    /// - The broker has suspended the deletion of records after a quorum recovery.
+    /// - Tiered storage is disabled for the topic. The topic might now be compacted, and its old records must then not
+    ///   expire.
+    /// - The broker has suspended the deletion of records after a disaster recovery of the controller quorum.
     /// - This cluster does not own the bucket.
     private var retention: RemoteRetention {
         guard partition.settings.tiering != nil, !context.isDeletionHeld, manager.ownsBucket else {
@@ -187,11 +188,11 @@ extension TieredPartition {
     }
 
     /// If tiered storage was disabled for the topic, announces in the remote log metadata that all remote segments will
-    /// be deleted (docs/design/tiered-storage.md).
+    /// be deleted (docs/design/tiered-storage.md). The leader commits this announcement before it starts any deletion.
     ///
-    /// The leader commits this announcement before it starts any deletion, because a deletion may be delayed until
-    /// after tiered storage has been enabled again. A replica that has read the announcement keeps its local copies of
-    /// the segments' records, so a delayed deletion loses no data.
+    /// The announcement prevents data loss if tiered storage is enabled again while a deletion is still pending.
+    /// Without the announcement, a replica could delete its local segments, and rely on remote copies that are about to
+    /// be deleted too.
     func withdrawSegments() {
         guard mayLead, !context.isDeletionHeld, deleting.mayStart(at: context.loop.now),
             let segments = segmentsOfDisabledTopic, !segments.isEmpty,

@@ -19,15 +19,15 @@ extension TieredPartition {
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Before any local segment is deleted, durably record in the log's manifest that the log uses tiered
-            // storage. Otherwise, log recovery would advance the log start offset to the first local segment, although
-            // tiered storage still has older records.
+            // Before any local segment is deleted, durably mark the log as tiered in its manifest (the file that lists
+            // the log's segments).
             //
-            // For a tiered log, recovery takes the log start offset from the manifest. From now on, the log must
-            // therefore update the manifest whenever retention advances the log start offset.
+            // With this mark, log recovery reads the log start offset from the manifest. Without the mark, recovery
+            // would advance the log start offset to the first local segment, although tiered storage still has older
+            // records.
             if partition.log.isOnDisk { try partition.log.markTiered() }
-            // This call deletes nothing, because no segment is below offset zero. The call only rolls the active
-            // segment if that segment has expired.
+            // Roll the active segment if it has expired. The roll is a side effect of `deleteUploadedSegments`. With
+            // `below: .zero`, the call deletes no segment.
             _ = try partition.log.deleteUploadedSegments(
                 below: .zero, age: tiering.localRetention, bytes: tiering.localRetentionBytes,
                 highWatermark: partition.highWatermark, now: context.loop.wallTime)
@@ -55,10 +55,13 @@ extension TieredPartition {
 
     /// Reads `__remote_log_metadata` to its end, and then applies local retention with the topic's changed settings.
     ///
-    /// Tiered storage may have been disabled and enabled again without this replica noticing, because both changes can
-    /// arrive in one metadata update. In between, the leader may have announced in `__remote_log_metadata` that it will
-    /// delete the remote segments. The replica must see that announcement first. Otherwise it could delete the only
-    /// remaining copy of these segments (docs/design/tiered-storage.md).
+    /// Reading first prevents data loss in this situation (docs/design/tiered-storage.md):
+    /// 1. Tiered storage is disabled. The leader records in `__remote_log_metadata` that it will delete the remote
+    ///    segments.
+    /// 2. Tiered storage is enabled again. This replica receives both config changes in one metadata update, so it
+    ///    never sees the disabled state.
+    /// 3. Without the leader's record, this replica would rely on the remote segments and delete its local segments,
+    ///    which may be the last copy.
     private func reloadMetadata(for tiering: TieringConfiguration) {
         guard reloading.mayStart(at: context.loop.now) else { return }
         reloading.isRunning = true

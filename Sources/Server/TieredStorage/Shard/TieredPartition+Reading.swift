@@ -226,8 +226,9 @@ extension TieredPartition {
             do throws(ReadInterruption) {
                 try segment.download(positions, preferredBytes: preferredBytes)
             } catch {
-                // `wait(after:)` arranges for the fetch to be woken later, but returns false if the download has
-                // failed. In that case, schedule an immediate wake-up. The fetch then reads again and gets the error.
+                // Schedule a wake-up of the waiting Fetch request. The first call of `wait(after:)` returns false if
+                // the download has failed. The second call then wakes the request immediately, so that the request
+                // repeats its read and gets the error.
                 if !wait(after: error) { _ = wait(after: .throttled(until: context.loop.now)) }
             }
             cursors[offset]?.unreadBytes += segment.requestedBytes
@@ -347,8 +348,8 @@ extension TieredPartition {
         var (part, position, remainingBytes) = (first, cursor.position, window)
         var remainingCredit = credit
         for _ in 0..<Self.readAheadSegmentsMax where window > 0 {
-            // Limit each download to two thirds of the read-ahead window, so that the reader still has cached records
-            // while the download is in flight.
+            // `window` is the number of bytes to prefetch ahead of the consumer. Limit each download to two thirds of
+            // `window`, so that the consumer still has cached records to read while a download is in progress.
             guard
                 cached(part.segment).readAhead(
                     from: position, count: remainingBytes, sizeLimit: window / 3 * 2,

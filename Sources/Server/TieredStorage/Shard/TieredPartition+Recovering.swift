@@ -39,13 +39,13 @@ extension TieredPartition {
         return RemoteLogFailure(.metadata, message)
     }
 
-    /// True if the log expects its oldest records to be in tiered storage, but the topic has tiering disabled and the
-    /// partition has no remote log metadata.
+    /// True if log recovery seems to have mistaken this partition for a tiered partition. The log is expected to start
+    /// in remote storage, but the topic has tiering disabled and the partition has no remote log metadata.
     ///
-    /// This can happen when the broker loads a log that has no Martlet manifest file, such as a log from Apache Kafka.
-    /// If the checkpointed log start offset is below the first local segment, log recovery assumes that the records in
-    /// between are in tiered storage. But the checkpoint may simply be outdated or missing
-    /// (docs/design/tiered-storage.md).
+    /// This mistake can happen if a log has no Martlet manifest file, for example because Apache Kafka wrote the log.
+    /// Recovery then takes the log start offset from the checkpoint file. If that offset is below the first local
+    /// segment, recovery assumes that the earlier records are in remote storage. However, the checkpoint may simply be
+    /// outdated or missing (docs/design/tiered-storage.md).
     var wasNeverTiered: Bool {
         partition.log.remoteStartOffset != nil && partition.settings.tiering == nil && isLoaded
             && service.metadata[name.key] == nil && service.metadata.loss == nil
@@ -145,9 +145,10 @@ extension TieredPartition {
             .flatMap { RestoreBoundary(parsing: $0, of: name.key.topicID) }
     }
 
-    /// True if this partition was restored from a backup, and some of its remote segments are still missing from the
-    /// remote log metadata. These segments were uploaded by the cluster from which the backup was taken, and are still
-    /// in that cluster's bucket (docs/design/backup.md).
+    /// True if this partition was restored from a backup, and its remote log metadata is still incomplete.
+    ///
+    /// A restored partition can use the remote segments in the original cluster's bucket. The leader must first add
+    /// these segments to this cluster's remote log metadata (docs/design/backup.md).
     var lacksAttachedSegments: Bool {
         guard isLoaded, service.metadata.loss == nil, let gap = remoteLog().offsetsWithoutMetadata,
             let boundary = restoreBoundary

@@ -78,10 +78,9 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // The verification has found the segment intact, although an earlier read of the segment failed. If the
-            // segment was marked as damaged, that damage explains the failed read and is now gone, so clear
-            // `readFailure`. Otherwise the cause of the failed read is unknown and may still exist, so keep
-            // `readFailure`.
+            // An earlier read of this segment failed, but the segment is now intact. If the segment was marked as
+            // damaged, the damage explains the failure and has been repaired, so clear `readFailure`. Otherwise keep
+            // `readFailure`, because its cause is unknown and may still exist.
             if list.isDamaged(segment) { readFailure = nil }
         }
         // Retention may have deleted the segment during the verification.
@@ -154,8 +153,8 @@ extension TieredPartition {
 }
 
 extension RemoteLog {
-    /// Returns true if reads can still use `segment`. That is the case unless the segment is below the log start offset
-    /// or other remote segments now serve its offsets.
+    /// Returns true if reads can still use `segment`. Returns false if the segment is below the log start offset, or if
+    /// other remote segments now serve its offsets.
     fileprivate func isReachable(_ segment: RemoteSegmentMetadata) -> Bool {
         [max(segment.startOffset, startOffset), segment.endOffset].contains {
             $0 >= startOffset && part(at: $0)?.segment.id == segment.id

@@ -80,8 +80,8 @@ final class TieredPartition {
     var latestRead: (offsets: Range<Offset>, start: SegmentCursor)?
     /// The searches for aborted transactions that a download has interrupted, keyed by the offsets of their reads.
     var abortSearches: [Range<Offset>: AbortedTransactionSearch] = [:]
-    /// A cache of the aborted transactions that the latest search has read from the transaction indexes of the remote
-    /// segments.
+    /// A cache of the aborted transactions in remote segments. A `read_committed` fetch searches the segments'
+    /// transaction indexes for aborted transactions, and this cache keeps the entries from the latest search.
     var scannedAborts = ScannedAborts(at: .zero)
     /// The searches by timestamp that wait for a download.
     var waitingSearches: [() -> Void] = []

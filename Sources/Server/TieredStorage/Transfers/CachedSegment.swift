@@ -19,14 +19,16 @@ enum ReadInterruption: Error {
     case failed(RemoteLogFailure, RemoteSegmentMetadata? = nil)
 }
 
-/// A non-blocking reader of a remote segment, which gets its data from the `RemoteReadCache`
+/// A non-blocking reader of a remote segment. The reader gets its data from the `RemoteReadCache`
 /// (docs/design/tiered-storage.md).
 ///
-/// If a method needs the segment's manifest or an index that is not cached, the method starts to download the missing
-/// data and throws. Records are downloaded only by the methods `download` and `readAhead`.
+/// If the cache lacks the segment's manifest or an index, the reader starts the download automatically and throws. If
+/// the cache lacks records, the caller must start the download with one of two methods:
 ///
-/// After a cache miss, a request for records covers at most one block (`RemoteReadCache.blockBytes`). A read-ahead
-/// request can cover several blocks. Each download becomes one cache entry.
+/// - `download` covers at most one block (`RemoteReadCache.blockBytes`) per request to the object store.
+/// - `readAhead` can cover several blocks per request.
+///
+/// Each download becomes one cache entry.
 struct CachedSegment {
     /// A cache entry, and the positions that this reader takes from that entry.
     private struct Source {
@@ -38,8 +40,8 @@ struct CachedSegment {
     private struct MissingSource {
         let positions: Range<Int>
         let entry: Range<Int>
-        /// True if the cache already has `entry`, even if its download is still running. False if the download has not
-        /// started.
+        /// True if the data for the cache entry `entry` is already in the cache or is being downloaded. False if the
+        /// download has not started.
         let isCached: Bool
     }
 
@@ -52,14 +54,12 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// True if the Fetch request that reads this segment has already waited for records and received none
-    /// (`RemoteReadRequest.hasWaited`).
+    /// True if the Fetch request has already waited for records without receiving any (`RemoteReadRequest.hasWaited`).
     ///
-    /// When the cache is nearly full, a new download can evict records that no consumer has read yet. To avoid that, a
-    /// request first waits for records from its other partitions. It is allowed to evict unread records only after that
-    /// wait.
+    /// This flag matters when the cache is nearly full. A download could then evict cached records before any consumer
+    /// has read them. Only a request that has already waited is allowed to evict unread records.
     var hasWaited = true
-    /// The number of bytes of the segment's records that this instance has started to download.
+    /// The number of record bytes that this reader has requested from the object store, including unfinished downloads.
     private(set) var requestedBytes = 0
     /// The entries that this reader has used. Their positions do not overlap, so a response contains exactly the bytes
     /// that were verified, even if the cache replaces an entry during the read.
@@ -223,11 +223,12 @@ struct CachedSegment {
 
     /// Throws if the cache has too little free memory for a read.
     ///
-    /// If the read starts in the middle of a cache entry, this reader no longer needs the earlier part of that entry.
-    /// The method discards that part before it throws, so that other partitions can use the memory.
+    /// Before it throws, the method tries to free memory for other partitions. If the read starts in the middle of a
+    /// cache entry, the method discards the entry's bytes before that position. This reader no longer needs these
+    /// bytes.
     ///
-    /// - Parameter needed: The cache key and the size of each compressed or encrypted chunk of the segment that the
-    ///   read requires.
+    /// - Parameter needed: The chunks that the read requires, each with its cache key and size. A chunk is a compressed
+    ///   or encrypted block of the segment.
     /// - Parameter positions: The byte range of the segment to read.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
@@ -336,9 +337,11 @@ struct CachedSegment {
         return true
     }
 
-    /// Returns the byte ranges to look up in the cache for the segment bytes at `positions`. Each cache entry holds one
-    /// downloaded range of the segment, and downloads have various sizes. The result lists the possible download ranges
-    /// that overlap `positions`, whether or not they are cached now.
+    /// Returns the byte ranges of all possible cache entries that overlap `positions`. This method does not check
+    /// whether these entries are currently cached.
+    ///
+    /// Each cache entry holds one download from the segment. Downloads have various sizes, so the same byte can belong
+    /// to several possible entries.
     private func entryRanges(overlapping positions: Range<Int>) throws(ReadInterruption)
         -> [Range<Int>]
     {

@@ -53,8 +53,9 @@ struct SegmentDeletion {
     ) {
         let list = service.metadata[name.key]
         let unmarked = due.filter { list?.isMarked($0) != true }
-        // A deletion has two steps: it first marks segments as deleted, and later removes their objects from the
-        // bucket. Run the step that the oldest segment in `due` needs next.
+        // A remote segment is first marked as deleted, and its objects are removed from the bucket later. Run only one
+        // of these two steps now. If the oldest segment in `due` is already marked, remove the objects of the marked
+        // segments. Otherwise, mark the unmarked segments.
         removesObjects = due.first?.id != unmarked.first?.id
         let selected = removesObjects ? due.filter { list?.isMarked($0) == true } : unmarked
         segments = Array(selected.prefix(Self.segmentsMax))

@@ -36,24 +36,25 @@ final class SegmentDiscovery {
     private let context: ShardContext
     private var completion: ((RemoteLogFailure?) -> Void)?
     private var timer: TimerID?
-    /// The segments whose manifests have been read, but which have not been added to the remote log metadata yet.
+    /// The segments that were found in the bucket, but have not been added to the remote log metadata yet. Their
+    /// manifests have already been read.
     private var candidates: [Candidate] = []
     /// The offset of the replica's first local record, or nil if the replica has no local records.
     var localRecordsStart: Offset?
     /// Returns true if a segment in the bucket must not be added to the remote log metadata.
     var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
-    /// A function that returns true if the partition still needs the given remote segment. `SegmentDiscovery` ignores
-    /// the bucket's deletion mark on a needed segment.
+    /// A function that returns true if the partition still needs the given remote segment. `SegmentDiscovery` accepts a
+    /// needed segment even if the segment is marked as deleted in the bucket.
     ///
     /// For example, a topic that was restored from a backup can use remote segments of the original cluster. The
     /// original cluster may have marked these segments as deleted since the backup.
     var isNeeded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
-    /// Creates a search for segments that are in the bucket but missing from the remote log metadata. The search covers
-    /// one partition in one leader epoch.
+    /// Creates a search for a partition's segments that are in the bucket but missing from the remote log metadata.
+    /// `leaderEpoch` is the leader epoch during which the search runs.
     ///
-    /// - Parameter completion: Called once. Receives the error if the search has failed. Receives nil if the search has
-    ///   completed or was skipped, and the replica can proceed to use the remote log metadata.
+    /// - Parameter completion: Called once, with the error if the search has failed. A nil argument means that the
+    ///   search has completed or was skipped. The replica may then use the remote log metadata.
     init(
         of name: RemotePartitionName, logEnd: Offset, leaderEpoch: LeaderEpoch,
         service: RemoteLogService, screening: SegmentScreening, context: ShardContext,
@@ -90,7 +91,8 @@ final class SegmentDiscovery {
             case .success(let end):
                 let indexedEnd = list?.segments.map(\.offsets.upperBound).max() ?? .zero
                 if end ?? .zero > max(logEnd, indexedEnd) { listSegments() } else { finish(nil) }
-            // If one segment's manifest is damaged, list the bucket, so that the other segments are still found.
+            // The lookup of the highest uploaded offset has failed on a damaged segment manifest. Fall back to listing
+            // all of the partition's segments, so that the intact segments are still found.
             case .failure(let error) where error.isDamage: listSegments()
             case .failure(let error) where hasHistory: skip(because: error.description)
             case .failure(.encryption): listSegments()
@@ -105,8 +107,10 @@ final class SegmentDiscovery {
 
     private func finish(_ failure: RemoteLogFailure?) { completion.take()?(failure) }
 
-    /// Lets the replica lead without searching the bucket for segments that the remote log metadata lacks, and logs the
-    /// risk.
+    /// Lets the replica become the leader without first comparing its log with the segments in the bucket.
+    ///
+    /// This method logs a warning. If the bucket has records that the replica has lost, the replica might assign their
+    /// offsets to new records.
     private func skip(because cause: String) {
         let consequence =
             "The replica leads without comparing its log with the bucket. If its log and "
@@ -121,8 +125,8 @@ final class SegmentDiscovery {
         finish(nil)
     }
 
-    /// True if this cluster is known not to upload to the bucket, either because it has only read access or because it
-    /// is not the bucket's owner. Any new segment in the bucket must then have been uploaded by another cluster.
+    /// True if this cluster has only read access to the bucket, or if another cluster is known to own the bucket. In
+    /// both cases this cluster uploads nothing, so any new segment in the bucket comes from another cluster.
     private var isBucketOfOtherCluster: Bool {
         context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
     }
@@ -172,9 +176,8 @@ final class SegmentDiscovery {
 
     /// Adds the segments to the remote log metadata in ascending offset order.
     ///
-    /// The order matters if this work is interrupted. The segment with the highest offsets is added last, so the
-    /// metadata then ends at a lower offset than the bucket. The next `SegmentDiscovery` notices this difference, and
-    /// adds the remaining segments.
+    /// This order makes an interruption detectable. After an interruption, the bucket still has higher offsets than the
+    /// metadata. The next `SegmentDiscovery` detects these higher offsets, and adds the remaining segments.
     private func index(_ segments: ArraySlice<ListedSegment>) {
         typealias Outcome = Result<DescribedSegment, RemoteStorageError>
         let batch = Array(segments.prefix(Self.batchSize))

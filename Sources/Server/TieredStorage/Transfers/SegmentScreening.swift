@@ -7,12 +7,11 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The check that compares newly discovered segments in the bucket with a replica's own records, so that another
-/// cluster's segments are not added to the remote log metadata (docs/design/tiered-storage.md). Confined to the
-/// partition's loop.
+/// A check that keeps another cluster's segments out of the remote log metadata (docs/design/tiered-storage.md).
+/// Confined to the partition's event loop.
 ///
-/// A copy of a cluster uses the same offsets and leader epochs as the original, so only the records show which cluster
-/// has uploaded a segment.
+/// The check compares the records of newly discovered remote segments with the replica's own records. Comparing only
+/// offsets and leader epochs would not be enough, because a clone of this cluster uses the same offsets and epochs.
 final class SegmentScreening {
     typealias Completion = (RemoteLogFailure?) -> Void
 
@@ -27,8 +26,8 @@ final class SegmentScreening {
     /// to another cluster. If two segments conflict and it is unknown which of them belongs to this cluster, both
     /// segments are rejected.
     private var rejected: Set<UUID> = []
-    /// True if one of the remote segments that were passed to `screen` contains the last batch of the local log. Such a
-    /// match shows that the remote segments and the local log have the same history.
+    /// True if `screen` has found the local log's last batch in a remote segment. This match shows that the remote
+    /// segments and the local log have the same history.
     private var isLogEndConfirmed = false
 
     private var context: ShardContext { partition.context }
@@ -41,14 +40,14 @@ final class SegmentScreening {
         logEnd = partition.log.logEndOffset
     }
 
-    /// Checks whether another cluster has written any of `segments`, which were just found in the bucket. The method
-    /// compares the segments with the local log, with the known remote segments and with each other. It marks each
-    /// segment of another cluster as foreign in the remote log metadata.
+    /// Checks whether any of the newly discovered remote `segments` were written by another cluster. Marks such
+    /// segments as foreign in the remote log metadata.
     ///
-    /// `segments` must be in ascending order. Segments that overlap each other must be passed in the same call.
+    /// The method compares the segments with the local log, with the known remote segments and with each other.
+    /// `segments` must be in ascending order, and overlapping segments must be passed in the same call.
     ///
-    /// - Parameter deleted: The IDs of the elements of `segments` that count as deleted, although they are still in the
-    ///   bucket. Consumers never read these segments, so the method compares them only with the local log.
+    /// - Parameter deleted: The IDs of the segments that are logically deleted but still in the bucket. Consumers never
+    ///   read these segments, so the method compares them only with the local log.
     func screen(
         _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
     ) {
@@ -78,10 +77,12 @@ final class SegmentScreening {
     func admits(_ segment: RemoteSegmentMetadata) -> Bool {
         guard !rejected.contains(segment.id) else { return false }
         guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
-        // `segment` extends beyond the end of the local log, so the local log cannot show who wrote the segment's
-        // newest records. If the bucket had the local log's last batch, that would confirm that the bucket continues
-        // this log. That batch was not found, but the cause can be harmless, such as retention. So reject `segment`
-        // only if there are signs that another cluster writes to the bucket.
+        // `segment` extends beyond the end of the local log, and might belong to another cluster. Finding the last
+        // local batch in the bucket would have shown that the remote segments continue this log. However, that batch
+        // was not found.
+        //
+        // The batch can be missing for a harmless reason, such as retention. Therefore, reject `segment` only if there
+        // are also signs that another cluster writes to the bucket.
         let remote = remoteLog()
         let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
         guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil

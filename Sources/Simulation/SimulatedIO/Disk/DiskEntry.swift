@@ -26,7 +26,8 @@ package final class DiskFile {
     /// True if a sync has failed and has dropped pending writes. Reads of the file may then return bytes that are not
     /// durable, and that no later sync will make durable.
     private var hasFailedWrites = false
-    /// The callbacks that receive the lowest file offset of each change to the visible content.
+    /// The callbacks that are called whenever the file's readable content changes, even if the change is not durable
+    /// yet. The argument is the position of the first changed byte.
     package var contentObservers: [(Int) -> Void] = []
     /// The callbacks that are called whenever the file's durable content changes. The argument is the position of the
     /// first changed byte.
@@ -175,8 +176,9 @@ package final class DiskFile {
         for change in changes[..<whole] { apply(change, to: &left) }
         guard case .wrote(let bytes, let offset) = changes[whole] else { return }
         var count = random.nextInt(bytes.count + 1)
-        // Tear a write inside the file only at a sector boundary, because a disk overwrites a sector atomically. An
-        // append can be torn at any byte, because the file system stores the file size separately.
+        // Simulate a torn write, of which only the first `count` bytes reach the disk. An overwrite can stop only at a
+        // sector boundary, because a disk writes each sector atomically. An append can stop at any byte, because the
+        // file system stores the file size separately from the data.
         if offset + count < left.size {
             count = max(0, count - (offset + count) % Self.sectorBytes)
         }

@@ -14,8 +14,8 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     private let thread: Int
     private var queue = FlushQueue()
     private var isArmed = false
-    /// The completion time of each fsync in the task that this flusher has run most recently (see `perform`). These
-    /// times can be in the future, because the simulator runs a whole task in a single step.
+    /// The simulated completion times of the fsyncs in this flusher's latest task (see `perform`). The simulator
+    /// executes a whole task at once, without advancing the clock. These times can therefore be in the future.
     fileprivate var taskSyncEnds: [Instant] = []
 
     init(

@@ -8,8 +8,7 @@ internal import Ports
 final class TombstoneProducer: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
     private static let interval = Duration.milliseconds(100)
-    /// How long a key lives: after the producer has written a key, it writes this many further keys before it writes
-    /// the first key's tombstone.
+    /// The number of other keys that the producer writes between a key's value and that key's tombstone.
     private static let lifetime = 5
     private static let inFlightMax = 200
 

@@ -136,8 +136,8 @@ public final class Workload {
         let wasDiskFull = nodes.contains(where: \.disk.isFull)
         checker.allowDeletion(partition, upTo: offset)
         admin.deleteRecords(of: partition, upTo: offset, on: leader) {
-            // Do not check the deletion if a disk was full, because that broker may persist the new log start offset
-            // only later (docs/design/storage.md).
+            // Do not check the deletion if any broker's disk was full. A broker with a full disk may be unable to store
+            // the new log start offset until later (docs/design/storage.md).
             guard !wasDiskFull, !nodes.contains(where: \.disk.isFull) else { return }
             checker.recordDeletion(partition, upTo: offset)
             onSuccess()

@@ -1,8 +1,8 @@
 internal import Bytes
 internal import SimulatedIO
 
-/// The observer of a network that several clusters share. It passes each frame to the checker of the cluster whose node
-/// receives the request or sends the response.
+/// Observes a network that several simulated clusters share. Each cluster has its own invariant checker. This class
+/// passes each request and its response to the checker of the cluster that handles the request.
 final class ClusterObservers: NetworkObserver {
     private let checkers: [InvariantChecker]
     private var checkersByHost: [String: InvariantChecker] = [:]

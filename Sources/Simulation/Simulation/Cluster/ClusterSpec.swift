@@ -33,7 +33,8 @@ public struct ClusterSpec: Sendable {
     /// If true, controller listeners have their own event loop, as in a real process. Otherwise they share the
     /// data-plane event loops, so that existing regression seeds replay unchanged.
     public var hasControllerListenerLoop = false
-    /// If true, the seed chooses the numbers of data loops and cleaner threads (`ThreadCounts`).
+    /// If true, the seed determines how many event loops serve partitions and how many log cleaner threads run on each
+    /// node (`ThreadCounts`).
     public var variesThreadCounts = false
     /// The capacity in bytes that each simulated disk reports. If the value is nil, the disks report their default
     /// capacity, which is large.

@@ -39,7 +39,8 @@ public final class SimulatedCluster {
 
     /// Creates a simulated cluster.
     ///
-    /// - Parameter neighbor: A cluster with other node IDs, whose time, network and timeline the new cluster shares.
+    /// - Parameter neighbor: An existing cluster in the same simulation, or nil. The two clusters share the clock, the
+    ///   network and the event log (`timeline`). They must use different node IDs.
     init(seed: UInt64, _ plan: ClusterSpec, beside neighbor: SimulatedCluster?) {
         self.seed = seed
         self.plan = plan
@@ -74,8 +75,11 @@ public final class SimulatedCluster {
         }
     }
 
-    /// The journal sizes in bytes, which consecutive seeds use in turn unless the plan sets a size. The sizes are
-    /// small, so that the journal's ring buffer wraps around and fills up. The size 0 disables the journal.
+    /// The sizes in bytes that the write-ahead journal can have in a simulation. The seed selects a size from this
+    /// list, unless the `ClusterSpec` sets a size.
+    ///
+    /// The sizes are small, so that the journal's ring buffer wraps around and fills up. The size 0 disables the
+    /// journal.
     static let journalSizes = [0, 256 << 10, 2 << 20, 64 << 10, 512 << 10]
 
     private static func configuration(

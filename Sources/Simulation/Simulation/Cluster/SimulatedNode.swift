@@ -47,9 +47,10 @@ public final class SimulatedNode: @unchecked Sendable {
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
     var objectStore: SimulatedObjectStore?
-    /// The time until which `start` has no effect, which simulates a host that stays down.
+    /// `start` has no effect before this time. The simulation uses this property to keep a node down.
     var absentUntil = Instant.zero
-    /// The cases of log recovery that have occurred when this node opened its partitions.
+    /// The code paths that log recovery has taken on this node. Tests use this set to find the paths that they never
+    /// reach.
     private(set) var recoveryBranches: Set<RecoveryBranch> = []
     /// The metrics of the node's latest process.
     private(set) var metrics = Metrics()
@@ -236,15 +237,16 @@ public final class SimulatedNode: @unchecked Sendable {
         loops[0].post { work(server) }
     }
 
-    /// Runs `work` synchronously as if it ran on the quorum loop, if the node is running. `work` must not change any
-    /// state.
+    /// Runs `work` synchronously in the context of the node's Raft event loop. Does nothing if the node is not running.
+    /// `work` must not change any state.
     func runOnQuorumLoop(_ work: (BrokerServer) -> Void) {
         guard isRunning, let (server, loops) = servers.last else { return }
         _ = time.run(as: loops[loops.count - (hasListenerLoop ? 2 : 1)]) { work(server) }
     }
 
-    /// True if the broker holds a valid lease, so that it may acknowledge `acks=1` writes without waiting for its
-    /// followers.
+    /// True if the broker holds a valid lease. The lease is the period in which the broker can assume that it has not
+    /// been replaced as a leader. During that period, the broker may acknowledge `acks=1` writes without waiting for
+    /// its followers.
     var holdsLease: Bool {
         guard isRunning, let (server, loops) = servers.last else { return false }
         var status: ShardStatus?

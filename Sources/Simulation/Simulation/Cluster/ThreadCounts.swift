@@ -1,11 +1,12 @@
 internal import Model
 
-/// The number of data loops and the number of log cleaner threads of one simulated node. A data loop is an event loop
-/// that serves partitions.
+/// The thread counts of one simulated node: the number of event loops that serve partitions, and the number of log
+/// cleaner threads.
 ///
-/// A separate random number generator chooses these numbers, so they do not affect the seed's other random choices. In
-/// half of the seeds, all nodes have the same number of data loops, as in most real clusters. In the other seeds, each
-/// node chooses its number of data loops again whenever it starts.
+/// In half of the simulation runs, all nodes have the same number of event loops, as in most real clusters. In the
+/// other runs, each node chooses a new number whenever it starts.
+///
+/// The counts come from a separate random number generator, so they do not affect the run's other random choices.
 struct ThreadCounts {
     /// The ranges from which a simulation chooses the number of event loops. The simulation picks one array element at
     /// random. The small ranges appear several times, so that they are picked more often. Small numbers are preferred
@@ -22,8 +23,8 @@ struct ThreadCounts {
     private let commonLoopCount: Int?
     private var random: PRNG
 
-    /// Chooses the thread counts of one node from the seed. Without `ClusterSpec.variesThreadCounts`, the node has two
-    /// data loops and one cleaner thread.
+    /// Chooses the thread counts of one node from the seed. If `ClusterSpec.variesThreadCounts` is false, the counts
+    /// are fixed: two event loops that serve partitions, and one log cleaner thread.
     init(of member: ClusterSpec.Member, in plan: ClusterSpec, seed: UInt64) {
         let varies = plan.variesThreadCounts
         var shared = PRNG(seed: seed ^ Self.streamSalt)

@@ -3,15 +3,17 @@ internal import Health
 internal import Model
 internal import SimulatedIO
 
-/// The checker that compares the problems that the health checks report (findings) with the actual state of the
-/// simulated cluster (docs/design/health.md).
+/// Verifies the health checks by comparing their reports with the actual state of the simulated cluster
+/// (docs/design/health.md). This class assumes that the clients can reach every running broker.
 ///
-/// - `Invariant.outagesAreReported`: If clients cannot write or read for `outageMax`, if acknowledged records are
-///   missing, or if one more failure would stop a quorum of at least three voters, a finding names the cause.
-/// - `Invariant.findingsEnd`: Within `recoveryMax` after the last fault, the only remaining findings are those that
-///   need an operator.
+/// `Invariant.outagesAreReported` requires the health checks to report the cause of each of these situations:
 ///
-/// The oracle assumes that the clients reach every running broker.
+/// - Clients have been unable to write or read for `outageMax`.
+/// - Acknowledged records are missing.
+/// - The quorum has at least three voters, but one more failure would stop it.
+///
+/// `Invariant.findingsEnd` requires the reported problems to disappear within `recoveryMax` after the last fault. Only
+/// problems that an operator has to fix may remain.
 final class HealthOracle {
     static let outageMax = Duration.seconds(30)
     static let recoveryMax = Duration.seconds(60)
@@ -98,9 +100,9 @@ final class HealthOracle {
                     $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
                 }
         case .missingRecords(let partition):
-            // The partition has lost records, but the health checks cannot detect the loss until the broker that had
-            // the records is running again. So the report need not name the loss. Any reported problem of this
-            // partition counts as an explanation of the outage, except for failing writes and failing reads.
+            // The health checks cannot detect lost records while the broker that had the records is down. The report
+            // therefore does not have to mention the loss. It only has to list some problem for this partition other
+            // than `writesFailing` and `readsFailing`.
             return report.problems.contains {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
@@ -221,12 +223,13 @@ final class HealthOracle {
         return false
     }
 
-    /// Returns true if the partition's history justifies a health finding. The finding reports either lost records, or
-    /// records that a broker has removed from its log but kept on disk (set aside).
+    /// Returns true if a health check had a valid reason to report `finding` for this partition. The finding is of one
+    /// of two kinds:
     ///
-    /// A report of lost records is justified if a replica's disk lost synced records, and the replica then became the
-    /// leader. The controller may elect that replica if no other replica has the lost records. The new leader cannot
-    /// determine whether the lost records were committed, so it must report the loss.
+    /// - A leader has lost records. This report is valid if a replica lost the end of its log, and became the leader
+    ///   before it had fetched these records again.
+    /// - A broker has removed records from its log, but has kept them on disk. `mayHaveSetRecordsAside` checks this
+    ///   report.
     private func isConfirmed(_ finding: HealthFinding, in partition: TopicPartition) -> Bool {
         finding.isOf(.lostRecords)
             ? cluster.checker.hadLeaderWithLostEnd(in: partition)
@@ -249,13 +252,10 @@ final class HealthOracle {
                 && finding.evidence.contains("stray-log")
     }
 
-    /// Returns the partitions that the health warning `finding` lists. Omits each partition whose leader has reported
-    /// that its journal is missing. The journal is the file that holds a durable copy of a log directory's recent
-    /// writes.
+    /// Returns the partitions for which the caller must verify the data loss warning `finding`.
     ///
-    /// Without that file, a leader cannot determine whether it has lost records, so the warning is justified even if
-    /// nothing was lost. A separate invariant, `intactLogsAreWhole`, checks that the disk of such a leader was really
-    /// damaged.
+    /// The result omits a partition if its leader has reported a missing write-ahead journal. Such a leader cannot rule
+    /// out a data loss, so its warning is justified even if no record was lost.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }

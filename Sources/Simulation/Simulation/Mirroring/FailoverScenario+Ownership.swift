@@ -28,9 +28,11 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks the mirror's former source cluster, which is running again after a failover. If the failover was planned
-    /// (`wasSwitched`), that cluster's topics must be read-only. If the failover was unplanned, the mirror must report
-    /// that both clusters accept writes.
+    /// Checks the mirror's former source cluster, which is running again after a failover.
+    ///
+    /// - After a planned failover (`wasSwitched`), the topics in the former source cluster must be read-only.
+    /// - After an unplanned failover, these topics are still writable. The mirror must then report that both clusters
+    ///   accept writes.
     func checkFormerSource(wasSwitched: Bool) throws(MirrorViolation) {
         guard wasSwitched else {
             describe(in: writable, untilReported: "Both clusters accept writes")
@@ -117,9 +119,11 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks that the mirror rejects a planned failover because of `leftoverTopic`, and then excludes that topic from
-    /// the mirror. The mirror's patterns select `leftoverTopic`, but the mirror cannot copy the topic, because it does
-    /// not exist in the source cluster.
+    /// Checks that a planned failover is rejected if the mirror cannot copy one of its topics. Then excludes that topic
+    /// from the mirror, so that a failover can succeed.
+    ///
+    /// The check uses `leftoverTopic`, which matches the mirror's topic patterns. The mirror cannot copy this topic,
+    /// because the topic exists in the destination cluster but not in the source cluster.
     func excludeLeftoverTopic() throws(MirrorViolation) {
         guard let topic = unprotectedTopic else { return }
         var preview = command(.switchOver, topics: [".*"])

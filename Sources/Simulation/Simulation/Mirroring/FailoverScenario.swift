@@ -117,8 +117,8 @@ package final class FailoverScenario {
         }
     }
 
-    /// Returns the name of a topic that the simulation may create after mirroring has started. The simulated bank
-    /// application also writes its transfers to this topic.
+    /// Returns the name of an additional topic to which the simulated bank application writes its transfers. The
+    /// simulation may create this topic after mirroring has started.
     ///
     /// - Parameter round: The number of failovers so far.
     private static func lateLedger(of round: Int) -> Identifier { "ledger-late-\(round)" }
@@ -185,9 +185,9 @@ package final class FailoverScenario {
     private func waitForCut() throws(MirrorViolation) {
         transfers.required.formUnion(application?.bank.acknowledged ?? [])
         let (checker, start) = (standby.cluster.checker, time.wallTime)
-        // Wait until a failover would keep every transaction that was acknowledged before `start`. The markers of such
-        // a transaction can be written shortly after `start`. So wait until a failover would also keep everything that
-        // the source cluster wrote in the 300 ms after `start`.
+        // Wait until every transaction that has been acknowledged so far would survive a failover. The mirror must
+        // catch up to 300 ms after the current time, because a transaction's markers can be written shortly after its
+        // commit is acknowledged.
         let cutTime = start + .milliseconds(300)
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
@@ -262,9 +262,9 @@ package final class FailoverScenario {
     /// Waits until a failover would truncate a mirrored partition in the middle of a record batch. Gives up after a few
     /// seconds. Without this wait, the simulation would rarely test such a truncation.
     private func waitForCutInsideBatch() {
-        // Stop the application's transactions in partition 0 of the ledger topic, so that the partition receives only
-        // non-transactional batches. A failover can split only a non-transactional batch that is not followed by a
-        // transactional batch.
+        // Stop writing transactions to partition 0 of the ledger topic, so that the partition ends with
+        // non-transactional batches. Only within these final batches can a failover truncate the log in the middle of a
+        // batch.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {
@@ -315,9 +315,11 @@ package final class FailoverScenario {
             standby.admin.isIdle && mirroredTopics.allSatisfy { $0.state.phase == .stopped }
         }
         application?.kill()
-        // The cut of a topic whose copy has stalled can be older than the other cuts (decision 0501). The failover then
-        // warns about applications without transactions. This scenario's application uses transactions, and
-        // `outputMatchesInput` checks its output.
+        // Ignore the warning that a topic's copy is older than the mirrored group offsets. This warning is expected
+        // after an unplanned failover if the mirroring of the topic had stalled (decision 0501).
+        //
+        // The warning matters only to applications without transactions. The simulated application uses transactions,
+        // and the invariant `outputMatchesInput` checks its output.
         if move != .plannedSwitch {
             warnings.removeAll { $0.contains("is older than the group offsets") }
         }

@@ -103,8 +103,8 @@ struct SiteContents {
         let isConsecutive = zip(numbers, numbers.dropFirst()).allSatisfy {
             $0 + 1 == $1 || $1.isMultiple(of: Application.generationDistance)
         }
-        // The next record for the consumer group is normally exactly at the group's committed offset. Also accept a
-        // record one offset later, because a failover may have written an abort marker at the committed offset.
+        // The first unprocessed record is normally at the consumer group's committed offset. However, a failover may
+        // have written an abort marker at that offset. The record is then at the next offset, so accept both offsets.
         guard (0...1).contains((pending.first?.offset ?? queueEnd) - offset), isConsecutive else {
             throw MirrorViolation(
                 "unprocessedRecordsRemain",

@@ -43,8 +43,8 @@ final class BucketAttachment {
     /// consumes these topics with `read_committed`. Invariant violations in the new cluster are reported to the
     /// invariant checker of `original`.
     ///
-    /// - Returns: The consumed records that at least one replica in `original` has already deleted from its local log.
-    ///   Only these records are required to be in the bucket.
+    /// - Returns: A subset of the consumed records. A record is included only if a replica in `original` has deleted
+    ///   its local copy, because only such records are guaranteed to be in the bucket.
     func attachAndRead(_ workloads: [Workload]) -> [TopicPartition: [(
         offset: Offset, text: String
     )]] {

@@ -2,8 +2,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The simulated operator of a randomized (swarm) simulation, who moves replicas and leaders, and changes topics and
-/// voters.
+/// Simulates an operator who changes the cluster during a randomized simulation. The operator moves replicas and
+/// partition leaders, alters topics, and changes the KRaft voter set.
 final class ClusterChanges: SwarmPart {
     /// The workload that changes the voter set. Nil if the run does not change voters.
     let voters: VoterChangeWorkload?

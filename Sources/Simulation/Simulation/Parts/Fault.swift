@@ -11,7 +11,8 @@ enum Fault: String, CaseIterable, Sendable {
     /// All brokers stop one after another, cleanly or not, and then start in another order.
     case rollingOutage
     case electionStorm
-    /// The metadata loop of a node is busy for up to three seconds, while the node's other loops run.
+    /// The event loop that runs the controller and replays the metadata log stalls for up to three seconds. The node's
+    /// other event loops keep running.
     case metadataLoopStall
     /// The AlterPartition request that adds a follower to the ISR is delayed, or its response is lost. The joining
     /// follower may also fail.
@@ -36,15 +37,17 @@ enum Fault: String, CaseIterable, Sendable {
     case segmentDamage
     /// A bit flips in the base offset or the leader epoch of a batch. The batch's checksum covers neither field.
     case batchHeaderDamage
-    /// While a broker is down, the manifest files of some of its logs get a flipped bit or are shortened.
-    /// Alternatively, all brokers lose their manifest files. A log's manifest describes the data that the log has
-    /// synced.
+    /// Damages manifest files, which list the synced segments and batches of a log. There are two variants:
+    ///
+    /// - On one stopped broker, some manifest files get a flipped bit or are shortened.
+    /// - On all brokers, the manifest files are emptied.
     case manifestDamage
     /// While a broker is down, a bit of its journal flips, or the journal is shortened. The simulation writes the
     /// journal's batches to the segments before it damages the journal, so no record is lost.
     case journalDamage
-    /// A broker's journal is damaged after `kill -9`. The journal had the broker's only copy of the batches that the
-    /// logs kept in memory (their tails), so the broker loses these batches.
+    /// A broker loses the newest batches, which it has not written to the segment files yet. These batches exist only
+    /// in the broker's memory and in its write-ahead journal. The fault kills the broker with `kill -9`, and then
+    /// damages the journal.
     case tailLoss
     /// The newest segments of a log are removed or shortened while the broker is down.
     case logEndLoss
@@ -72,7 +75,7 @@ enum Fault: String, CaseIterable, Sendable {
     case restoredBroker, restoredController, duplicateBroker
     /// Two of three controllers are lost, and the quorum is recovered from the former leader.
     case quorumRecovery
-    /// The quorum is recovered from a controller that has missed a reassignment.
+    /// An operator recovers the controller quorum from an outdated metadata log, which lacks a partition reassignment.
     case outdatedQuorumRecovery
 
     /// The point in a simulation run at which a fault is injected.
@@ -110,8 +113,8 @@ enum Fault: String, CaseIterable, Sendable {
         }
     }
 
-    /// The features that this fault depends on. A run can select the fault only if it uses at least one of them. Empty
-    /// if any run can select the fault.
+    /// The features that make this fault possible. A simulation run can inject the fault only if at least one of these
+    /// features is enabled. An empty list means that every run can inject the fault.
     var prerequisites: [Feature] {
         let table: [Fault: [Feature]] = [
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],

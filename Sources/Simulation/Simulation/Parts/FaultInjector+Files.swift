@@ -38,11 +38,12 @@ extension FaultInjector {
         return true
     }
 
-    /// Empties the manifest file of every log on all serving brokers. No replica is left with an intact manifest file
-    /// from which the other replicas could learn the log start offset.
+    /// Empties the logs' manifest files on all serving brokers. A manifest file lists a log's segments and stores its
+    /// log start offset. All replicas lose this file, so a replica cannot recover the stored offset from another
+    /// replica.
     ///
-    /// In production, a script that removes all `*.deleted` files would have this effect, because manifest files are
-    /// named `.martlet_manifest.deleted`.
+    /// This fault can occur in production. Manifest files are named `.martlet_manifest.deleted`, so a cleanup script
+    /// for `*.deleted` files would remove them.
     private func emptyAllManifests() -> Bool {
         for node in cluster.brokers where node.isServing {
             restart(node) { for path in manifestPaths(on: node) { shorten(path, to: 0, on: node) } }
@@ -55,8 +56,8 @@ extension FaultInjector {
     private func damage(_ path: String, on node: SimulatedNode) {
         if path.hasSuffix(JournalFile.name), cluster.isChosen(oneIn: 3) {
             cluster.timeline.add("disk of node \(node.id.rawValue) loses \(path)")
-            // Truncate the file first, so that the disk counts as corrupted. The checker accepts a reported data loss
-            // only on a corrupted disk, and removing a file does not count as corruption.
+            // Truncate the file before removing it. Truncation marks the simulated disk as corrupted, but removal does
+            // not. Without that mark, the invariant checker would report a violation when the broker reports data loss.
             node.disk.resize(path, to: 0)
             return node.disk.remove(path)
         }
@@ -124,10 +125,10 @@ extension FaultInjector {
         node.disk.resize(path, to: size)
     }
 
-    /// Kills a broker, lets the kernel write the page cache to the disk, calls `damage`, and starts the broker again.
+    /// Kills a broker, calls `damage` to corrupt the broker's files, and starts the broker again.
     ///
-    /// Writing the page cache ensures that every acknowledged record is on disk, in a segment or in the journal. The
-    /// broker must therefore recover every such record, even if `damage` corrupts a log's manifest file.
+    /// Before it calls `damage`, this method flushes the simulated page cache. Every acknowledged record is then on
+    /// disk, either in a segment or in the broker's write-ahead journal.
     private func restart(_ node: SimulatedNode, after damage: () -> Void) {
         node.kill()
         node.disk.writeBack()

@@ -75,8 +75,8 @@ extension FaultInjector: SwarmPart {
 
     private func shutDown(_ node: SimulatedNode) {
         guard node.isServing, !nodesNeedingRestart.contains(node.id) else { return }
-        // Mark the node for a restart, because its controlled shutdown may still be waiting for a controller when the
-        // faults end.
+        // A controlled shutdown can hang while no controller is available. Mark the node, so that `healAllFaults` kills
+        // and restarts the node even if its shutdown has not finished.
         markForRestart(node)
         node.shutDown()
     }

@@ -84,8 +84,8 @@ final class FaultInjector {
     /// the voter changes, so that it does not inject more faults than the quorum can tolerate.
     func coordinate(with voters: VoterChangeWorkload?) {
         guard let voters else { return }
-        // Give the invariant checker the smallest possible number of voters, which is two less than the number of
-        // controllers. The workload intends to remove only one voter at a time. But a delayed request from an earlier
+        // Configure the invariant checker with the smallest size that the quorum can reach. Up to two controllers can
+        // be out of the voter set at once: the workload removes one voter, and a delayed request from an earlier
         // removal can remove a second voter.
         cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)
         mayReplaceVoterDisk = { voters.areAllControllersVoters }
@@ -173,8 +173,8 @@ final class FaultInjector {
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
-            // Make a disk ignore fsync only if its node is running, and only if no node has already lost data
-            // (`replaced`).
+            // Skip this fault if the node is stopped. Also skip the fault if some node has already lost data, in which
+            // case `replaced` is set.
             guard replaced == nil, node.isRunning else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.

@@ -62,9 +62,9 @@ struct LeaderRotation {
             guard hasReachedEnd else { return false }
             // Save the records that the consumer has read, for a later comparison between the leaders.
             //
-            // Skip a partition once it has had an outdated leader, which is a replica that missed a compaction and is
-            // still rebuilding its log. As in Apache Kafka, such a leader is allowed to return deleted keys and aborted
-            // records (decision 0350). Records that were saved before the election of that leader are still compared.
+            // Do not save more records of a partition once it has had an outdated leader. A leader is outdated if
+            // compaction removed tombstones or transaction markers before that replica could fetch them. As in Apache
+            // Kafka, such a leader may return deleted keys and aborted records (decision 0350).
             for partition in workload.partitions
             where !cluster.checker.hadOutdatedLeader(in: partition) {
                 views[partition, default: []].append(
@@ -77,8 +77,9 @@ struct LeaderRotation {
     }
 
     private func compare(_ views: [View], of partition: TopicPartition, _ workload: Workload) {
-        // The replicas apply retention independently, so the comparison starts at the highest log start offset.
-        // The invariant `deletedRecordsStayDeleted` checks the log start offset after DeleteRecords.
+        // Compare only the records from the highest log start offset onward. Each replica applies retention
+        // independently, so the replicas may start at different offsets. A replica that has missed a DeleteRecords
+        // request is detected by a separate invariant, `deletedRecordsStayDeleted`.
         var start = Offset.zero
         if workload.history.allowsRetention {
             start =

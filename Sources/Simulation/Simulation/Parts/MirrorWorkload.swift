@@ -1,9 +1,11 @@
 internal import Model
 internal import SimulatedIO
 
-/// The cluster mirror workload of a randomized (swarm) simulation. The simulated cluster is the source or the
-/// destination of a mirror, or both. The other cluster, called the peer, is a single node without faults. After the
-/// faults, each mirror fails over.
+/// The cluster mirror workload of a randomized (swarm) simulation.
+///
+/// The workload adds a second cluster, the *peer*, which is a single node without faults. Topics are mirrored to the
+/// peer, from the peer, or in both directions. When the simulation has stopped injecting faults, each mirror fails
+/// over.
 final class MirrorWorkload: SwarmPart {
     private static let peerID = BrokerID(11)
     private static let peerSettings = [

@@ -15,9 +15,9 @@ internal import SimulatedIO
 final class OperatorMistakes: SwarmPart {
     /// The time within which the cluster must become fully replicated after all brokers have started.
     ///
-    /// Once all brokers are running, the controller has no reason to delay a leader election until
-    /// `election.log.comparison.timeout.ms` expires. This limit is shorter than that timeout, so that such a delay
-    /// fails the simulation.
+    /// This limit is deliberately shorter than `election.log.comparison.timeout.ms`, which is how long the controller
+    /// waits for unavailable replicas before an election. The simulation thus fails if the controller keeps waiting
+    /// although all brokers are running.
     private static let recoveryTimeout = Duration.seconds(15)
 
     private let cluster: SimulatedCluster
@@ -83,8 +83,9 @@ final class OperatorMistakes: SwarmPart {
 
     /// Restores one of three controllers from an old disk snapshot, so that the controller loses its newest records.
     ///
-    /// The restored controller starts only after the two intact controllers have had time to elect a leader. The wait
-    /// is needed because Raft is unsafe if a voter loses records that only one other voter has.
+    /// The restored controller stays down until the two intact controllers have had time to elect a leader. Otherwise,
+    /// the restored controller could vote for a candidate that also lacks these records, and committed records would be
+    /// lost.
     private func restoreController() {
         let restored = controllers[cluster.randomInt(0...controllers.count - 1)]
         let snapshot = restored.disk.snapshot()

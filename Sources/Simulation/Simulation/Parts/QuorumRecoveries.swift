@@ -62,8 +62,8 @@ final class QuorumRecoveries: SwarmPart {
         let hasMoved = cluster.waitUntil("the replica has moved") {
             cluster.checker.inSync(partition).contains(added.id)
         }
-        // Check only these invariants, because the quorum recovery undoes committed metadata, which the other
-        // invariants do not allow.
+        // Check only these two invariants. This quorum recovery deliberately loses committed metadata, and the other
+        // invariants would report that loss as a violation.
         cluster.checker.checkOnly([.deletionsWaitForConfirmation, .clusterRecovers])
         return hasMoved && recover(from: survivor)
     }

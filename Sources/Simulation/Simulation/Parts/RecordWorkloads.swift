@@ -73,7 +73,8 @@ final class RecordWorkloads: SwarmPart {
         [messages] + [balances, profiles, metrics, inbox, clicks].compactMap { $0 }
     }
 
-    /// The topics in which each record's value has a number. `ProduceConsumeHistory` can check only these topics.
+    /// The topics whose producers number the records that they send. `ProduceConsumeHistory` needs these numbers, so it
+    /// can check only these topics.
     private var numbered: [Workload] { workloads.filter { $0 !== profiles } }
 
     func start() {

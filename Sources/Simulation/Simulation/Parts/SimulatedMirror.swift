@@ -4,7 +4,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// A cluster mirror between two simulated clusters, and the check that its destination has the records of its source.
+/// A cluster mirror between two simulated clusters. This type also checks that the destination cluster has the same
+/// records as the source cluster.
 struct SimulatedMirror {
     private static let name: Identifier = "dr"
 
@@ -58,8 +59,8 @@ struct SimulatedMirror {
         wait(until: "the mirror has its topics") { admin.isIdle && topics.count == copies.count }
     }
 
-    /// Waits until a failover of the mirror would keep all records of the source. Then fails over, and checks that both
-    /// clusters serve the same records. The source must be idle.
+    /// Waits until the mirror has caught up, so that a failover would lose no records. Then fails over, and checks that
+    /// both clusters serve the same records. The source cluster must be idle.
     func verify() {
         guard wait(until: "a cut has all records", { topics.allSatisfy(isCutComplete) }) else {
             return

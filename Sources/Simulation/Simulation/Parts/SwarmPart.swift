@@ -7,9 +7,9 @@ internal import SimulatedIO
 /// The run calls the methods in the order of their declaration. Every method has a default implementation that does
 /// nothing.
 protocol SwarmPart: AnyObject {
-    /// The topics that this part uses. The simulation creates these topics before it calls `start`, and sometimes
-    /// reassigns their partitions later. The simulation also checks that every leader of such a partition serves the
-    /// same records to consumers.
+    /// The topics that this component of the simulation uses. The simulation creates these topics before it calls
+    /// `start`, and sometimes reassigns their partitions later. For each partition, the simulation checks that
+    /// successive leaders serve the same records to consumers.
     var workloads: [Workload] { get }
     /// The topics that a cluster mirror creates during `start`. The simulation run does not create these topics, but
     /// otherwise treats them like the topics in `workloads`.
@@ -24,12 +24,12 @@ protocol SwarmPart: AnyObject {
     /// Heals the faults that this part has injected. The simulation calls this method between faults and after the last
     /// fault.
     func heal()
-    /// Stops starting new operations.
+    /// Stops the workload, so that it begins no new operations.
     func stop()
-    /// Returns true once all operations of this part's workload have ended. The simulation polls this method after it
-    /// has called `stop`.
+    /// Returns true once all operations of the workload have ended. The simulation calls `stop` first, and then polls
+    /// this method.
     func isDone() -> Bool
-    /// Checks the results of this part's workload. The simulation calls this method after the faults, when the cluster
+    /// Checks the results of the workload. The simulation calls this method after all faults have ended and the cluster
     /// is healthy again.
     func verify()
     /// Runs the final checks, which may delete topics or stop nodes.

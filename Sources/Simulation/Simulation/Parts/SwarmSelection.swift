@@ -7,16 +7,18 @@ internal import Model
 /// existing seeds keep their other choices. The exception is a fault that cannot be combined with the new feature or
 /// fault.
 struct SwarmSelection: Equatable, Sendable {
-    /// The features and faults of one kind of simulation: those that every seed uses, and the optional features and
-    /// faults from which each seed chooses.
+    /// The features and faults of one kind of simulation. Every run uses `features` and `faults`. The run's seed also
+    /// selects some of `optionalFeatures` and `optionalFaults`.
     struct Preset: Sendable {
         var features: [Feature] = []
         var optionalFeatures: [Feature] = []
         var faults: [Fault] = []
         var optionalFaults: [Fault] = []
-        /// The optional faults that this preset never combines: each seed chooses at most one of these faults. The
-        /// restriction exists only so that the seeds in the regression tests still reproduce the runs that originally
-        /// failed. The default simulation can combine these faults.
+        /// Optional faults that are mutually exclusive in this preset: a run uses at most one of them.
+        ///
+        /// The faults do not really conflict, and the default simulation can combine them. However, removing the
+        /// restriction would change the runs of existing seeds, so the regression tests would no longer reproduce their
+        /// original failures.
         var alternativeFaults: Set<Fault> = []
 
         static let all = Preset(optionalFeatures: Feature.allCases, optionalFaults: Fault.allCases)

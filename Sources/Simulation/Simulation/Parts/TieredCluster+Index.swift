@@ -57,8 +57,9 @@ extension TieredCluster {
         for partition in partitions {
             guard let key = cluster.checker.key(of: partition), let leader = inSync(partition).last
             else { continue }
-            // Add two kinds of remote segments to the remote log metadata again:
-            // - Segments that the bucket marks as deleted, so that the cluster completes their deletion.
+            // The restart above has emptied the remote log metadata. Restore the metadata of two kinds of remote
+            // segments:
+            // - Segments that are marked as deleted in the bucket, so that the cluster completes their deletion.
             // - Segments that start below the first offset of the leader's local log.
             //
             // Skip all other segments. The leader still has their records locally, and will upload the records again.
@@ -71,9 +72,9 @@ extension TieredCluster {
             }
             append(changes, of: partition.topic, key, using: admin)
         }
-        // The loop above skipped the segments whose records are still in the leader's local log. Wait until the leader
-        // has uploaded these records again. A follower needs these uploads if it has already deleted its own local copy
-        // of the records.
+        // Give the leader time to upload its local segments again, because the loop above did not add these segments to
+        // the remote log metadata. A follower needs the uploads if it has already deleted its own local copy of the
+        // records.
         cluster.wait(2_000...3_000)
     }
 

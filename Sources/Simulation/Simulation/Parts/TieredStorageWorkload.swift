@@ -79,12 +79,13 @@ final class TieredStorageWorkload: SwarmPart {
         store[Self.ownerKey] = nil
     }
 
-    /// Sends DeleteRecords for the offsets that retention has already removed. An operator does the same to repair a
-    /// replica that has stopped uploading after these events:
+    /// Simulates an operator who repairs stuck uploads to tiered storage. The uploads can get stuck as follows:
     ///
     /// 1. Retention removes segments that were never uploaded.
-    /// 2. The replica loses its log's manifest file, and restarts with an outdated log start offset.
+    /// 2. The replica loses the manifest file that stores its log start offset, and restarts with an older offset.
     /// 3. The replica expects the removed segments to be in the bucket. It does not find them, and stops uploading.
+    ///
+    /// The repair is a DeleteRecords request that advances the log start offset past the removed segments.
     func deleteExpiredRecords() {
         let partition = events.partitions[0]
         let start = invariants.remoteOffsets(of: partition).lowerBound

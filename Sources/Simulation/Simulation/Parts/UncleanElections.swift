@@ -2,14 +2,13 @@ internal import Model
 internal import SimulatedIO
 
 /// The unclean election scenario of a randomized (swarm) simulation. The scenario elects a follower whose log is
-/// incomplete, because the follower is still catching up or is rebuilding its log from the leader's compacted log
-/// (decision 0350).
+/// incomplete. That follower is either still catching up, or copying the leader's compacted log again (decision 0350).
 ///
-/// The scenario checks that the other replicas keep the records that the new leader lacks. The simulation's replication
-/// invariants check that the new leader keeps its own records.
+/// Such an election can lose acknowledged records, so the simulation's usual check for lost records would fail. To skip
+/// that check, the scenario omits its topic from `SwarmPart.workloads`. Two other checks apply instead:
 ///
-/// An unclean election loses acknowledged records. The scenario therefore leaves its topic out of
-/// `SwarmPart.workloads`, because the simulation would report a loss in a listed topic as a failure.
+/// - The scenario checks that the followers' records from before the election are still on disk.
+/// - The replication invariants check that the new leader keeps its own records.
 final class UncleanElections: SwarmPart {
     private static let throttle = "replica.alter.log.dirs.io.max.bytes.per.second"
     private static let retentionBytes = 2_048
@@ -18,23 +17,23 @@ final class UncleanElections: SwarmPart {
     private let cluster: SimulatedCluster
     private let selection: SwarmSelection
     private let workload: Workload
-    /// The partitions that a cluster mirror writes. An unclean election must not lose their records, because the source
-    /// cluster still has them.
+    /// The destination partitions of a cluster mirror. These partitions must end up with all their records even after
+    /// an unclean election, because the mirror can copy lost records from the source cluster again.
     private let mirrored: [TopicPartition]
     private var partition: TopicPartition { workload.partitions[0] }
     private var checker: InvariantChecker { cluster.checker }
 
     /// Creates the unclean election test for one simulation run.
     ///
-    /// Returns nil if the run uses tiered storage but no compaction, retention or mirroring. In such a run,
-    /// `TieredStorageWorkload` tests unclean elections instead.
+    /// Returns nil if the run leaves unclean elections to `TieredStorageWorkload`. That is the case if tiered storage
+    /// is enabled, while compaction, retention and mirroring are all disabled.
     init?(on cluster: SimulatedCluster, _ selection: SwarmSelection, mirrored: [TopicPartition]) {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
         var settings = [("internal.segment.bytes", "1024")]
-        // Use a compacted topic in most runs, because this test needs compaction to cause a log rebuild. A follower
-        // must copy its log again from the leader if the leader has compacted records that the follower has not fetched
-        // yet.
+        // Use a compacted topic in most runs, so that the test covers log rebuilds. In a rebuild, a follower copies its
+        // log from the leader again. A rebuild happens if the leader compacts records before the follower has fetched
+        // them.
         if selection.has(.compaction) || cluster.isChosen(oneIn: 2) {
             settings = RecordWorkloads.compaction()
         } else if selection.has(.retention) {
@@ -57,8 +56,9 @@ final class UncleanElections: SwarmPart {
         let followers = cluster.shuffled(Array(replicas.dropLast()))
         let (stale, other) = (followers[0], followers[1])
         if workload.isCompacted, cluster.isChosen(oneIn: 3) {
-            // A follower must rebuild its log if the leader has compacted records that the follower has not fetched
-            // yet. Throttle that rebuild, so that the rebuild is still running when the follower is elected.
+            // Try to elect a follower while it is replacing its log with a new copy from the leader. A follower needs
+            // such a copy if the leader has compacted records before the follower could fetch them. Throttle the
+            // copying, so that it is still running at the time of the election.
             workload.admin.configureCluster(Self.throttle, "100")
             leaveBehind([stale])
             stale.start()
@@ -82,9 +82,8 @@ final class UncleanElections: SwarmPart {
             checker.inSync(partition).contains(other.id)
         }
         write { cluster.wait(500...1_500) }
-        // Check only the records of the workload's producer, whose values are numbers. The records of the
-        // `TombstoneProducer` are allowed to disappear, because tombstones delete them. A follower no longer has such
-        // deleted records after it has rebuilt its log from the leader's compacted log.
+        // Check only the records of the workload's producer, which have numeric values. Skip the records of the
+        // `TombstoneProducer`, because it deletes its keys and compaction may have removed these records.
         checker.checkStillStored(
             survivors.filter { ProduceConsumeHistory.Value($0.value) != nil }, of: partition,
             on: followers.map(\.id))
@@ -128,9 +127,8 @@ final class UncleanElections: SwarmPart {
         }
     }
 
-    /// Makes the out-of-date broker `stale`, which is the only running broker, the leader of `partition`. Does the same
-    /// for the partitions that a cluster mirror writes to (`mirrored`). Returns true if at least one of these elections
-    /// was unclean.
+    /// Makes the out-of-date broker `stale` the leader of `partition`, and also of each partition in the list
+    /// `mirrored`. All other brokers must be down. Returns true if at least one of these elections was unclean.
     private func elect(_ stale: SimulatedNode, afterPowerLoss: Bool) -> Bool {
         if afterPowerLoss {
             cluster.wait(0...500)

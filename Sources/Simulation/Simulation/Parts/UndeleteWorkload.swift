@@ -14,7 +14,8 @@ final class UndeleteWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let archive: Workload
-    /// True if a broker may discard the retained logs of the deleted topic in this run, because a disk can become full.
+    /// True if a disk can become full in this run. A broker may then free space by discarding the logs of the deleted
+    /// topic, instead of keeping these logs for the undeletion.
     private let mayReleaseLogs: Bool
     private var stage = Stage.writing
     /// The expected log start offset of partition 0, or nil while the result of the DeleteRecords request is unknown.

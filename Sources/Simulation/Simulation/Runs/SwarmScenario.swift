@@ -10,8 +10,8 @@ internal import SimulatedIO
 /// the records that these leaders serve.
 final class SwarmScenario {
     private static let stepCount = 18
-    /// The number of extra steps that a scripted sequence of faults (`Fault.Timing.episode`) counts toward the run's
-    /// limit of `stepCount` steps.
+    /// The number of extra simulation steps that an episode uses up. An episode is a scripted sequence of faults
+    /// (`Fault.Timing.episode`). These steps count toward the run's limit of `stepCount` steps.
     private static let stepsPerEpisode = 4
 
     let cluster: SimulatedCluster
@@ -189,8 +189,8 @@ final class SwarmScenario {
         guard healAndWait() else { return false }
         for part in parts { part.stop() }
         let isDone = cluster.waitUntil("the clients have finished") {
-            // Start the nodes again in each poll, because an operation that was scheduled earlier may still stop a
-            // node.
+            // Start any stopped nodes each time this condition is checked. An operation that was scheduled earlier may
+            // stop a node during the wait.
             for node in cluster.nodes { node.start() }
             return parts.allSatisfy { $0.isDone() }
         }

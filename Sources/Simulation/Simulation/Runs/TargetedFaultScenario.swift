@@ -31,7 +31,7 @@ public final class TargetedFaultScenario {
     /// The number of power losses in the sequence `tornBatches`. The sequence needs many power losses, because only
     /// some power losses keep the header of a batch and lose the batch's records.
     private static let powerLossCount = 16
-    /// The `retention.bytes` of the topic in the sequence `lostStartOffset`.
+    /// The topic's `retention.bytes` in the test scenario `FaultSequence.lostStartOffset`.
     private static let retentionBytes = 8 << 10
 
     public let cluster: SimulatedCluster
@@ -211,9 +211,10 @@ public final class TargetedFaultScenario {
         waitUntil("the reassignment has completed") { !inSync.contains { $0 === removed } }
     }
 
-    /// Makes every write of the file `recovery-point-offset-checkpoint` fail while the log grows, and then kills the
-    /// brokers. The scenario tests that a broker compacts only the offsets below the last recovery point that it has
-    /// successfully written to that file (docs/design/storage.md).
+    /// Tests that a broker compacts a log only below the checkpointed recovery point (docs/design/storage.md).
+    ///
+    /// The scenario makes every write of `recovery-point-offset-checkpoint` fail, so the checkpoint falls behind as the
+    /// log grows. The scenario then kills the brokers.
     private func compactWhileCheckpointsFail() {
         advance(milliseconds: 1_000...2_000)
         let brokers = inSync
@@ -316,7 +317,8 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 5_000...6_000)
         let paths = Set(checker.repairableBatches(topicPartition, on: victim.id).map(\.path))
             .sorted()
-        // The test removes the second segment below. Other closed segments must follow that segment.
+        // The test is about to delete the second segment. The resulting gap must be in the middle of the log, so more
+        // closed segments must follow.
         guard paths.count >= 4 else {
             return checker.report(
                 .clusterRecovers, "the follower has fewer than four closed segments")
@@ -363,7 +365,8 @@ public final class TargetedFaultScenario {
         admin.configureCluster(throttle, "1")
         waitUntil("the throttle is set") { admin.isIdle }
         advance(milliseconds: 500...1_000)
-        // The broker copies the first chunk before it waits for the throttle. That chunk contains the whole log.
+        // The move will copy all current records immediately. The throttle takes effect only after the first chunk, and
+        // this small log fits into one chunk.
         let copiedEnd = cluster.checker.committedEnd(of: topicPartition)
         admin.move(topicPartition, of: broker.id, to: target)
         waitUntil("the move has started") { admin.isIdle }
@@ -378,10 +381,14 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 200...500)
     }
 
-    /// Erases the manifests and the checkpointed log start offsets of all replicas after retention has deleted some
-    /// segments. The brokers have tiered storage enabled, so they assume that the deleted records are in the bucket,
-    /// and suspend retention. Retention must resume once the brokers have found that the bucket has no segment of the
-    /// partition (docs/design/tiered-storage.md).
+    /// Tests that retention resumes after all replicas have lost their log start offset
+    /// (docs/design/tiered-storage.md).
+    ///
+    /// The scenario waits until retention has deleted a segment. It then erases `log-start-offset-checkpoint` and each
+    /// replica's manifest, the file that lists the log's segments.
+    ///
+    /// The restarted brokers suspend retention, because the missing first records might be in tiered storage. The
+    /// brokers must resume retention when they find that the partition has no remote segments.
     private func loseStartOffsetOfAllReplicas() {
         let (brokers, checker) = (inSync, cluster.checker)
         checker.setRetentionBytes(Self.retentionBytes, of: workload.topic)

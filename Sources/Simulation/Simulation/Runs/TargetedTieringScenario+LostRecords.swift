@@ -29,9 +29,10 @@ extension TargetedTieringScenario {
     /// Tests that the replicas keep their local segments while the leader deletes the remote copies of these segments
     /// (docs/design/tiered-storage.md).
     ///
-    /// The test stops one follower, and disables tiered storage. The leader then announces in `__remote_log_metadata`
-    /// that it will delete the remote segments, and deletes them. The test delays one of these two steps by making
-    /// appends to that topic fail. During the delay, it enables tiered storage again.
+    /// The test stops one follower, and disables tiered storage for the topic. The leader then takes two steps: it
+    /// announces the deletion in `__remote_log_metadata`, and it deletes the remote segments. The test delays one of
+    /// these steps by making appends to `__remote_log_metadata` fail. During the delay, the test enables tiered storage
+    /// again.
     ///
     /// - Round 1 kills the follower, and delays the announcement.
     /// - Round 2 kills the follower, and delays the deletion.

@@ -264,8 +264,8 @@ extension TargetedTieringScenario {
         }
         var segments: Set<Substring> = []
         tiered.store.onRead = { name in
-            // Count only the reads of segment objects. The brokers also read the object that names the bucket's owning
-            // cluster, and that object is not in the folder of a partition.
+            // Count only the reads of segment objects. These objects are in a partition's folder, so their names
+            // contain a slash. The brokers also read a top-level object, which records which cluster owns the bucket.
             if name.contains("/") { segments.insert(name.prefix { $0 != "." }) }
         }
         defer { tiered.store.onRead = nil }

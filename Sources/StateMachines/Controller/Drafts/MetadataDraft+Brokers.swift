@@ -129,9 +129,10 @@ extension MetadataDraft {
 }
 
 extension BrokerRegistration {
-    /// Returns true if the broker's replica of `partition` is assigned to a log directory that the broker's
-    /// registration does not list. Returns false if the registration lists the directory as offline, because an offline
-    /// directory may come back with its data (docs/design/storage.md).
+    /// Returns true if the broker no longer has the log directory to which its replica of `partition` is assigned.
+    ///
+    /// A directory that is registered as offline still counts as present, because it may come back with its data
+    /// (docs/design/storage.md).
     func lacksDirectory(of partition: PartitionImage) -> Bool {
         guard let directory = partition.directory(on: id) else { return false }
         guard directory != .unassigned, directory != .migrating else { return false }

@@ -2,12 +2,13 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The methods that append the config records which store the state of deleted topics (`DeletedTopic`) and of cluster
-/// mirrors (`ClusterMirror`).
+/// The methods that update the state of deleted topics (`DeletedTopic`) and of cluster mirrors (`ClusterMirror`). That
+/// state is stored as config records in the metadata log.
 extension MetadataDraft {
-    /// Sets the config `key` of `resource`, or removes the config if `value` is nil. The metadata uses such configs for
-    /// the internal state of deleted topics, cluster mirrors and mirrored topics. Appends no metadata record if the
-    /// config already has that value.
+    /// Stores one value of the internal state of a deleted topic, a cluster mirror or a mirrored topic.
+    ///
+    /// The value is stored as the config `key` of `resource`. A nil value removes the config. If the value is
+    /// unchanged, this method appends no metadata record.
     mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
         guard image.config(key, of: resource) != value else { return }
         append(.config(ConfigRecord(resource.kind, resource.name, key, value)))
@@ -48,17 +49,19 @@ extension MetadataDraft {
         if image.topic(id) == nil { removeState(ConfigResource(mirroredTopic: id)) }
     }
 
-    /// Removes a topic from its cluster mirror before the topic is deleted. This method keeps the topic's mirror state
-    /// if the deletion can be undone and the topic has not failed over. After an undelete, a failover needs that state
-    /// to know the offsets to which it must truncate the topic's logs.
+    /// Removes a topic from its cluster mirror before the topic is deleted.
+    ///
+    /// The method normally keeps the topic's mirror state, in case the topic is undeleted later. That state contains
+    /// the offsets to which a failover must truncate the logs. The state is discarded if the deletion is permanent, or
+    /// if the topic has already failed over.
     mutating func retainMirrorState(ofDeletedTopic id: TopicID) {
         let resource = ConfigResource(mirroredTopic: id)
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
             image.deletedTopic(id) != nil
         else { return removeState(resource) }
-        // The mirror's `cutTime` is the time up to which its topics are complete copies of their source topics. That
-        // time will keep advancing, but the deleted topic will receive no more records. So store the current `cutTime`
-        // in the topic's own state.
+        // Save the time up to which the deleted topic has been mirrored. The topics of a mirror normally share one such
+        // timestamp, `cutTime`. The deleted topic needs its own timestamp, because it receives no more records while
+        // the shared timestamp keeps advancing.
         //
         // If a planned failover is in progress, also remove the topic from that failover.
         if state.isInCut {

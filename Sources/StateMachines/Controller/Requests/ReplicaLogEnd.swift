@@ -51,23 +51,25 @@ public struct ReplicaLogEnd: Hashable, Sendable {
         return endOffset > other.endOffset
     }
 
-    /// Returns true if this replica should be elected leader instead of `other`, even though this replica may not be an
+    /// Returns true if this replica should be elected leader instead of `other`. This replica does not have to be an
     /// eligible leader replica (ELR).
     ///
-    /// This replica's log must be longer than the log of `other`. Length alone is not enough, because the extra records
-    /// may be uncommitted and conflict with committed records (Raft, figure 8). So one of these conditions must also
-    /// hold:
+    /// This replica must have the longer log, and must also meet one of these conditions:
     ///
-    /// - This replica has committed records that `other` lacks.
-    /// - This replica has all records of `other`, and appears to have applied the same DeleteRecords requests.
+    /// - It has committed records that `other` lacks.
+    /// - It has all records of `other`, and appears to have applied the same DeleteRecords requests.
+    ///
+    /// A longer log alone is not enough. Its extra records may be uncommitted, and may conflict with committed records
+    /// (see figure 8 of the Raft paper).
     func supersedes(_ other: ReplicaLogEnd) -> Bool {
         guard isLonger(than: other) else { return false }
         let common = commonEnd(with: other)
         if highWatermark > common ?? other.endOffset { return true }
-        // Check whether this replica has all records of `other`. The logs cannot be compared if they have no offset in
-        // common, which can happen after old records were deleted. In that case, it is enough that this replica has
-        // records from the partition's most recent leader. A log with such records matches that leader's log, so it
-        // cannot conflict with committed records.
+        // Check whether this replica has all records of `other`.
+        //
+        // A direct comparison is impossible if the two logs no longer overlap because old records were deleted. In that
+        // case, it is enough that this replica has records from the partition's most recent leader. This replica's log
+        // then matches that leader's log, so it cannot conflict with committed records.
         let hasNoOverlap = max(startOffset, other.startOffset) >= other.endOffset
         let containsOther =
             other.endOffset == .zero || common == other.endOffset
@@ -76,20 +78,22 @@ public struct ReplicaLogEnd: Hashable, Sendable {
     }
 
     /// Returns true if this replica may have missed a DeleteRecords request that `other` has applied. A replica can
-    /// miss a request because DeleteRecords waits only for the replicas that are eligible to become the leader.
+    /// miss the request while it is not eligible for leadership, because DeleteRecords does not wait for such replicas.
     ///
-    /// The sign of a missed request is that this log starts at a lower offset than the log of `other`. The sign is not
-    /// reliable, because retention also moves each replica's start offset independently.
+    /// The result is true if both of these conditions hold:
     ///
-    /// The result is always false if this log has records from the partition's most recent leader, because these
-    /// records might be committed. A result of true could make the controller elect `other`, which would lose these
-    /// records.
+    /// - This log starts at a lower offset than the log of `other`. This is only a hint, because retention also moves
+    ///   the start offset.
+    /// - This log has no records from the partition's most recent leader. Such records might be committed, and the
+    ///   controller must not risk losing them because of a hint.
     private func mayHaveMissedDeletion(appliedBy other: ReplicaLogEnd) -> Bool {
         startOffset < other.startOffset && !hasRecordsOfLastLeader
     }
 
-    /// True if the log has records from the partition's most recent leader. The partition has no leader in
-    /// `request.leaderEpoch`, so the check looks for records of the previous epoch.
+    /// True if the log has records from the partition's most recent leader.
+    ///
+    /// The partition is leaderless in its current epoch, `request.leaderEpoch`. This property therefore checks whether
+    /// the log ends with records of the epoch just before the current epoch.
     private var hasRecordsOfLastLeader: Bool { epochEnds.last?.epoch.next == request.leaderEpoch }
 
     /// Returns the offset up to which both logs are identical, or nil if the reports share no leader epoch (KIP-279).

@@ -21,8 +21,8 @@ enum MemberReconciliationState: Int8, Sendable {
 
     /// Decodes a member's reconciliation state from the numeric state code in a consumer group record.
     ///
-    /// If the member has partitions pending revocation (`isRevoking`), the result is `unrevoked` even if the code is
-    /// unknown, because no other state has such partitions.
+    /// - Parameter isRevoking: True if the member has partitions pending revocation. Such a member is always in the
+    ///   state `unrevoked`, so `code` is then ignored.
     init(consumerRecordCode code: Int8, isRevoking: Bool) {
         if isRevoking {
             self = .unrevoked

@@ -39,8 +39,8 @@ extension ClusterHealthData {
         case .unresponsive: return .frozen
         case .notProbed, .otherCluster, .otherNode: return .unknown
         case .down:
-            // A broker that accepts no connections but has recently fetched metadata may still be starting, because a
-            // node fetches the metadata before it accepts connections.
+            // The broker accepts no connections. If it has recently fetched metadata, it may be starting rather than
+            // stopped: a starting broker fetches the metadata first, and accepts connections only later.
             let age = quorum.described?.timeSinceFetch(ofNode: id)
             return age.map { $0 <= QuorumHealthData.fetchTimeout } == true ? .unknown : .stopped
         }
@@ -61,15 +61,18 @@ extension ClusterHealthData {
         }
     }
 
-    /// Returns the remedies for replacing a broker that is permanently lost. The list is empty if the broker is
-    /// running, or if the quorum is lost. The list is also empty unless each of the broker's partitions has a leader on
-    /// another broker, because the records must be copied from these leaders.
+    /// Returns the remedies for replacing a broker that is permanently lost. Returns an empty list in these cases:
+    ///
+    /// - The broker is running.
+    /// - The metadata quorum is lost.
+    /// - One of the broker's partitions has no leader on another broker, so a replacement could not copy the records.
     func remedies(toReplace id: BrokerID) -> [Remedy] {
         let hosted = partitions.filter { $0.replicas.contains(id) }
         guard processState(of: id) != .running, !quorum.isLost,
             hosted.allSatisfy({ ![id, .none].contains($0.leader) })
         else { return [] }
-        // The balancer rejects a decommission that would lower a partition's replication factor or rack spread.
+        // Suggest decommissioning the broker only if each of its replicas can move to another broker in the same rack.
+        // The balancer rejects a decommission that would leave a partition with fewer replicas or in fewer racks.
         let others = brokers.filter { $0.id != id && !$0.isFenced }
         let rack = broker(id)?.rack
         let hasSubstitutes = hosted.allSatisfy { partition in
@@ -177,9 +180,10 @@ extension ClusterHealthData {
 
     // MARK: The brokers' own problems
 
-    /// Returns the reason why an unfenced broker cannot serve clients, or nil if there is no known reason. Stale
-    /// metadata is not returned as a reason if the quorum is lost or the broker is isolated, because other findings
-    /// report these causes.
+    /// Returns the reason why an unfenced broker cannot serve clients, or nil if there is no known reason.
+    ///
+    /// One possible reason is stale metadata. This method ignores stale metadata if the controller quorum is lost or
+    /// the broker is isolated, because other health checks already report these two problems.
     package func reportedProblem(of id: BrokerID) -> String? {
         guard let broker = broker(id), !broker.isFenced else { return nil }
         if let problem = broker.problem { return problem }
@@ -189,7 +193,11 @@ extension ClusterHealthData {
         return "it has not confirmed its metadata with a controller for \(age.tenthsOfSeconds) s"
     }
 
-    /// Reports brokers that are cut off from the controller, that cannot serve, or whose ID a second process uses.
+    /// The findings for three kinds of broker problem:
+    ///
+    /// - A broker cannot reach the active controller.
+    /// - A broker cannot serve requests.
+    /// - Two processes use the same broker ID.
     var brokerProblemFindings: [HealthFinding] {
         brokers.flatMap { broker in
             let id = broker.id.rawValue
@@ -221,11 +229,11 @@ extension ClusterHealthData {
         }
     }
 
-    /// Reports each node that has a stalled disk or event loop and is missing from the list of brokers.
-    /// `brokerProblemFindings` reports the stalls of the listed brokers.
+    /// Reports stalled disks and event loops on the nodes that are not in `brokers`. (`brokerProblemFindings` covers
+    /// the nodes in `brokers`.)
     ///
-    /// Two kinds of node can be missing from the list. The first is a dedicated controller. The second is the broker
-    /// that is running these health checks, if the stall keeps that broker from reading its own metadata.
+    /// Such a node is usually a dedicated controller. It can also be the broker that runs these health checks, because
+    /// a stall can prevent that broker from reading the broker list from its metadata.
     var stallFindings: [HealthFinding] {
         observedNodes.compactMap { node in
             guard let stall = node.stall, broker(node.id) == nil else { return nil }

@@ -68,8 +68,9 @@ extension NodeHealthData {
     package func diskFindings(
         leading: [TopicPartition] = [], uploadedTopic: Identifier? = nil, isRedundant: Bool = false
     ) -> [HealthFinding] {
-        // The findings name the affected partitions only if every directory is offline or full. If only some
-        // directories reject writes, the node's health data does not show which partitions are affected.
+        // If every log directory is offline or full, all of the node's partitions are affected, and the findings can
+        // name them. Otherwise the findings name no partitions, because the node's health data does not show which
+        // partitions are in the failing directories.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
         // Choose how the operator should free disk space. If the node has segments that are already in tiered storage,
@@ -149,13 +150,10 @@ extension DirectoryHealthData {
     private static let lowShare = 0.10
     /// The minimum free bytes and inodes that a broker needs to accept appends and to roll a segment.
     private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
-    /// The amount of free space that can be enough even if it is only a small percentage of the disk.
+    /// The number of free bytes that counts as sufficient, even if it is only a small percentage of the disk.
     ///
-    /// The health check does not report a disk as nearly full if both of these conditions hold:
-    ///
-    /// - At least this many bytes are free.
-    /// - The node's partition logs take up no more bytes than are free. Other files then use most of the disk, so a
-    ///   shorter retention would not help.
+    /// This threshold applies only if the node's partition logs are no larger than the free space. It prevents false
+    /// alarms on a large disk that is mostly filled with unrelated files, where a shorter retention would not help.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
     /// True if the disk check needs the total size of the node's logs. That is the case if the free space is a small

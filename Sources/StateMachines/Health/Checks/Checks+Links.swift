@@ -12,8 +12,8 @@ struct BrokenLink {
 
 /// The checks of the connections between the nodes (docs/design/health.md).
 extension ClusterHealthData {
-    /// How long a node must have been running before failed connection probes to that node are reported. Earlier probes
-    /// may have failed before the node started.
+    /// The grace period after a node has started. During this period, the health checks ignore reports that the node is
+    /// unreachable, because these reports may date from before the start.
     private static let probedUptimeMin = Duration.seconds(10)
 
     private func brokenLinks(to listener: UnreachablePeer.Listener) -> [BrokenLink] {
@@ -59,12 +59,13 @@ extension ClusterHealthData {
         }
     }
 
-    /// The voters that the quorum cannot rely on in an election. The set contains the inactive voters. For each broken
-    /// connection between two voters, the set also contains at least one of these two voters. As a result, all voters
-    /// outside the set can connect to each other.
+    /// The voters that the quorum cannot rely on in an election.
     ///
-    /// A connection counts as broken even if only one direction fails, because an election needs both directions: a
-    /// candidate connects to a majority, and that majority then connects to the elected leader.
+    /// The set starts with `inactiveVoters`, such as the voters that are down or lagging. Voters with broken
+    /// connections are then added until all remaining voters can connect to each other.
+    ///
+    /// A connection counts as broken even if only one direction fails. An election needs both directions: the candidate
+    /// connects to the other voters, and these voters then connect to the elected leader.
     var unreliableVoters: Set<BrokerID> {
         var excluded = inactiveVoters
         var pairs = voterLinks.map { [$0.source, $0.target.id] }

@@ -1,8 +1,8 @@
 internal import InternalRecords
 internal import Model
 
-/// The checks of a cluster mirror. The mirror's coordinator decides which conditions are problems, so these checks
-/// always agree with `martlet cluster-mirrors --describe`.
+/// The health checks of a cluster mirror. These checks report the problems that the mirror's coordinating broker has
+/// detected. `martlet cluster-mirrors --describe` uses the same source, so the two reports always agree.
 extension MirrorHealthData {
     /// The maximum number of the mirror coordinator's messages that one finding quotes.
     private static let messagesMax = 3
@@ -58,9 +58,10 @@ extension MirrorHealthData {
         ).about(partitions: failed.flatMap(\.partitions))
     }
 
-    /// Reports the topics that are missing records after a failover. A failover should end each mirrored log at an
-    /// offset that splits no transaction. In the reported topics, the mirror had not yet copied all records up to that
-    /// offset.
+    /// Reports the mirrored topics that are missing records after a failover.
+    ///
+    /// A failover has a target end offset for each partition, chosen so that no transaction is split. In the reported
+    /// topics, the failover happened before the mirror had copied all records up to the target offsets.
     private func incompleteFailoverFinding(_ progress: Progress) -> HealthFinding? {
         let incomplete = progress.topics.filter { $0.phase == .stopped && $0.failure != nil }
         guard !incomplete.isEmpty else { return nil }
@@ -85,11 +86,11 @@ extension MirrorHealthData {
             partitions: progress.topics.filter { names.contains($0.name) }.flatMap(\.partitions))
     }
 
-    /// Returns a warning if the mirror is stalled. The mirror is stalled if a failover has not finished, or if the
-    /// mirror's coordinator reports problems.
+    /// Returns a warning if the mirror is stalled. There are two cases:
     ///
-    /// The coordinator's problems cause no warning here while the source cluster is unreachable, because
-    /// `sourceFinding` already reports that outage.
+    /// - A failover of the mirror has started but has not finished.
+    /// - The mirror reports problems although the source cluster is reachable. An unreachable source cluster is
+    ///   reported by `sourceFinding` instead.
     private func stallFinding(_ progress: Progress) -> HealthFinding? {
         let stopping = topics(in: .stopping)
         guard stopping.isEmpty else {
@@ -150,9 +151,10 @@ extension MirrorHealthData {
 }
 
 extension ClusterHealthData {
-    /// Reports the topics that are read-only because this cluster is the source of a mirror that is being switched over
-    /// (`martlet cluster-mirrors --switch`). The finding lasts until the destination cluster confirms that the switch
-    /// has completed.
+    /// Reports the topics that are read-only because of a planned failover (`martlet cluster-mirrors --switch`).
+    ///
+    /// A planned failover blocks writes in the mirror's source cluster. The source cluster shows this finding until the
+    /// destination cluster confirms that the failover has completed.
     var fenceFindings: [HealthFinding] {
         let names = Set(nodesWithCurrentMetadata.flatMap(\.fencedTopics)).sorted()
         guard let first = names.first else { return [] }

@@ -11,14 +11,14 @@ extension ClusterHealthData {
             /// controller delays the election, because it first wants to compare the logs of the candidates (decision
             /// 0138).
             case logComparison
-            /// All replicas that a clean leader election could choose are unavailable. The partition has at least one
-            /// other replica, which only an unclean leader election could choose.
+            /// A clean leader election is impossible, because all its candidates are unavailable. An unclean leader
+            /// election could choose another replica of the partition.
             case hasOtherReplica
             case hasNoOtherReplica
         }
 
         let kind: Kind
-        /// The unavailable brokers for which the election waits.
+        /// The unavailable brokers whose absence blocks the election of a leader for the partition.
         let awaited: [BrokerID]
 
         var sortKey: [Int32] { [Int32(kind.rawValue)] + awaited.map(\.rawValue) }
@@ -41,7 +41,8 @@ extension ClusterHealthData {
         }
     }
 
-    /// Reports offline partitions. The partitions are grouped by the unavailable brokers that their election waits for.
+    /// Reports the partitions that have no leader. Partitions with the same cause share one finding, for example if
+    /// their eligible replicas are on the same offline brokers.
     var leaderlessFindings: [HealthFinding] {
         let serving = Set(brokers.filter { !$0.isFenced }.map(\.id))
         let byCause = Dictionary(grouping: partitions.filter { $0.leader == .none }) {
@@ -107,9 +108,10 @@ extension ClusterHealthData {
 
     // MARK: Replicas
 
-    /// Reports each slow log directory or network link once, even if several leaders have observed the slowness. For a
-    /// slow log directory, the finding does not name the disk as the cause, because syncs also appear slow on a broker
-    /// that lacks CPU time.
+    /// Reports the brokers that are slow to write to a log directory or slow to fetch from the leaders. Each problem is
+    /// reported once, even if several leaders have observed it.
+    ///
+    /// A finding about slow writes does not blame the disk, because a lack of CPU time has the same symptom.
     var slowReplicaFindings: [HealthFinding] {
         var subjects: Set<String> = []
         return observedNodes.flatMap { node in

@@ -5,8 +5,9 @@ extension ClusterHealthData {
     /// The quorum, or nil if it has no working leader or could not be described.
     package var activeQuorum: QuorumHealthData? { quorum.isLost ? nil : quorum.described }
 
-    /// The voters that have not fetched recently, and the voters whose broker accepts no connections. The connection
-    /// test detects a node that was just killed and whose last fetch is therefore still recent.
+    /// The voters that appear to be down. A voter is included if it has not fetched recently, or if the broker on the
+    /// same node accepts no connections. The second condition detects a killed node early, while its last fetch is
+    /// still recent.
     package var absentVoters: [BrokerID] {
         guard let active = activeQuorum else { return [] }
         let silent = active.absentVoters
@@ -107,17 +108,20 @@ extension ClusterHealthData {
         return failures.contains(.serverAbsent) && !failures.contains(.timeout)
     }
 
-    /// Returns the remedies for a lost quorum. The remedies include `martlet storage recover-quorum` only if nodes are
-    /// known not to be running. That command is omitted if invalid certificates, stalled nodes or broken connections
-    /// explain the loss, because these causes leave the metadata intact.
+    /// Returns the remedies for a lost metadata quorum.
+    ///
+    /// The remedies include `martlet storage recover-quorum` only if at least one node is known to be down. They omit
+    /// that command if the cause is an invalid certificate, a stalled node or a broken connection, because the metadata
+    /// is then still intact.
     private func remedies(
         forQuorumLoss absent: Set<BrokerID>, stalled: Set<BrokerID>, brokenLinks: [BrokenLink]
     ) -> [Remedy] {
         guard !certificateFindings.contains(where: { $0.severity == .error }) else {
             return [.restartWithRenewedCertificate]
         }
-        // Suggest a network fault only if the target of a failed connection has responded to the health check. A target
-        // that has not responded may simply be down.
+        // A connection between voters can fail because of the network, or because the target voter is down. Advise
+        // repairing the network only if the target has returned its health data, which proves that the target is
+        // running.
         let responding = Set(observedNodes.map(\.id))
         let isSeparated = brokenLinks.contains { responding.contains($0.target.id) }
         let network: [Remedy] = isSeparated ? [.connectVoters] : []

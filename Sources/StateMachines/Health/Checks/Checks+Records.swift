@@ -1,7 +1,7 @@
 internal import Model
 
-/// The checks for records that are lost, missing or corrupt, or that a node has moved out of a log instead of deleting
-/// them (set aside).
+/// The health checks for lost, missing and corrupt records. These checks also report *set-aside* records, which a
+/// broker has removed from a log but still keeps on disk.
 extension ClusterHealthData {
     var recordFindings: [HealthFinding] {
         let nodes = observedNodes

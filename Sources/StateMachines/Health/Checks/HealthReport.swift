@@ -66,7 +66,7 @@ package struct FailureTolerance: Hashable, Sendable {
     /// that one in-sync replica must survive.
     package let records: Int
 
-    /// Combines this value with `other` by taking the smaller `writes` count and the smaller `records` count.
+    /// Returns the minimum of this failure tolerance and `other`. The minimum is computed separately for each field.
     fileprivate func lowered(to other: FailureTolerance) -> FailureTolerance {
         FailureTolerance(writes: min(writes, other.writes), records: min(records, other.records))
     }

@@ -10,11 +10,10 @@ package struct RecoveryConfirmation: Sendable {
     /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
     /// suspend retention and compaction until then.
     package private(set) var examined: Set<BrokerID> = []
-    /// Messages for the operator about committed records that consumers can no longer read.
+    /// Warnings for the operator about committed records that consumers cannot read. The brokers in `examined` have
+    /// moved these records out of their partition logs, but still keep them on disk.
     ///
-    /// After a disaster recovery of the metadata quorum, the brokers wait for the operator to confirm that recovery.
-    /// The messages describe the records that these brokers have moved out of their partition logs. If a broker's list
-    /// of such records may still be incomplete, an additional message reports that possibility.
+    /// If a broker's list of such records may be incomplete, the array has a warning about that too.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeHealthData]) {

@@ -52,9 +52,10 @@ package struct StopSafety: Sendable {
 
     /// Returns the partitions in which `broker` must rejoin the ISR before another broker is safe to stop.
     ///
-    /// The result omits a partition if `broker` cannot rejoin the ISR by catching up, because the partition has no
-    /// leader or the replica's log directory has failed. The result also omits a partition to which a reassignment is
-    /// adding `broker`.
+    /// The result omits a partition in these cases:
+    ///
+    /// - The partition has no leader, or the replica's log directory has failed. The replica cannot catch up then.
+    /// - A reassignment is still adding `broker` to the partition.
     package func partitions(awaiting broker: BrokerID) -> [TopicPartition] {
         cluster.partitions.filter { partition in
             partition.leader != .none && partition.replicas.contains(broker)

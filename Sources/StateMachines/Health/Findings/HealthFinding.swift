@@ -4,7 +4,7 @@ package import TextFormats
 /// A problem that a health check has found, with its evidence and its remedies.
 public struct HealthFinding: Hashable, Sendable {
     public enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
-        /// The finding is informational, or describes a risk that the configuration accepts.
+        /// The finding is informational, or describes a risky setting that the operator may have chosen deliberately.
         case note
         /// Client requests succeed, but redundancy is reduced, a failure is expected, or a part of the cluster could
         /// not be observed.
@@ -114,9 +114,10 @@ public struct HealthFinding: Hashable, Sendable {
         return finding
     }
 
-    /// Returns a copy of this finding with an added note: errors in the cluster may have caused the problem. The copy
-    /// has only one remedy, which is to fix those errors first. Use this method only for a finding about an application
-    /// that makes no progress.
+    /// Returns a copy of this finding with a note that errors in the cluster may be the real cause of the problem. In
+    /// the copy, the suggested remedies are replaced with the advice to fix the cluster first.
+    ///
+    /// Use this method only for a finding that reports a stalled client application.
     package func attributedToCluster() -> HealthFinding {
         HealthFinding(
             severity, id: check,
@@ -176,8 +177,10 @@ extension [HealthFinding] {
         .belowMinISR: [.fencedBroker, .underReplicated], .leaderless: [.fencedBroker],
     ]
 
-    /// The findings, sorted by descending severity. As an exception, a less severe finding comes before a more severe
-    /// finding that it can cause (`milderCauses`). Findings of equal severity keep their order.
+    /// The findings, sorted by descending severity. Findings of equal severity keep their order.
+    ///
+    /// As an exception, a cause in `milderCauses` comes before its consequence. For example, a fenced broker (a
+    /// warning) comes before a leaderless partition (an error).
     package var mostSevereFirst: [HealthFinding] {
         var rest = HealthFinding.Severity.allCases.reversed().flatMap { severity in
             filter { $0.severity == severity }

@@ -146,9 +146,10 @@ extension Remedy {
     package static let correctFileOrCheckCluster = keepingData(
         "correct the file, or check the URL of the running cluster instead")
 
-    /// Returns the remedy for a connector that needs a Java class for which Martlet has no built-in plug-in.
+    /// Returns the remedy for a Kafka Connect connector that needs a Java class with no built-in equivalent in Martlet.
     ///
-    /// - Parameter isConnectorClass: True if the missing class is the connector itself, and not one of its plug-ins.
+    /// - Parameter isConnectorClass: True if the missing class is the connector class. False if it is a plug-in that
+    ///   the connector uses.
     package static func keepOnJavaWorker(isConnectorClass: Bool) -> Remedy {
         keepingData(
             (isConnectorClass ? "" : "use a built-in plug-in instead, or ")

@@ -91,8 +91,10 @@ extension Remedy {
 
     // MARK: Records
 
-    /// Returns the remedies for records that a replica on broker `id` lacks or cannot read. If `id` is nil, the text of
-    /// the remedies uses the words "this broker", which suits the broker's own server log.
+    /// Returns the remedies for a replica that has missing or unreadable records.
+    ///
+    /// - Parameter id: The broker that hosts the replica. Pass nil for a message in that broker's own server log. The
+    ///   text then uses the words "this broker" instead of an ID.
     package static func forDamagedRecords(of partition: TopicPartition?, on id: BrokerID?)
         -> [Remedy]
     {

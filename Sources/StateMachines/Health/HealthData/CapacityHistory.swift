@@ -1,10 +1,11 @@
 package import Model
 
-/// The recent measurements of the free bytes or the free inodes of one file system, and an estimate of when the file
-/// system will run out of that resource.
+/// The recent measurements of one file system's free bytes or free inodes. This type uses the measurements to estimate
+/// when the file system will be full.
 ///
-/// Retention frees space in steps. The estimate therefore compares the *maximum* free amount in the older half of the
-/// history with the maximum in the newer half, so that a cycle of growth and deletion does not count as a trend.
+/// Free space falls as the logs grow, and jumps back up when retention deletes a segment. To ignore this cycle, the
+/// estimate uses only the peaks: it compares the highest value in the older half of the history with the highest value
+/// in the newer half.
 package struct CapacityHistory: Sendable {
     /// The length of the interval that one stored sample covers.
     static let resolution = Duration.minutes(1)

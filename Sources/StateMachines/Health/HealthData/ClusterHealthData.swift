@@ -59,7 +59,8 @@ package struct ClusterHealthData: Sendable {
 
     package func broker(_ id: BrokerID) -> BrokerHealthData? { brokers.first { $0.id == id } }
 
-    /// The dedicated controllers that a broker could not query, with the reasons, sorted by node ID.
+    /// The dedicated controllers whose health data could not be fetched, each with the reason. The list is sorted by
+    /// node ID.
     var failedControllers: [(id: BrokerID, reason: String)] {
         nodes.sorted { $0.key < $1.key }.compactMap { id, response in
             guard broker(id) == nil, case .failed(let reason) = response else { return nil }
@@ -67,10 +68,10 @@ package struct ClusterHealthData: Sendable {
         }
     }
 
-    /// The brokers that are known not to respond to clients.
+    /// The brokers that are known to be unavailable to clients.
     ///
-    /// A request timeout alone does not put a broker into this set. In addition, the broker must be fenced, or must
-    /// have stopped fetching metadata a long time ago.
+    /// A request timeout alone does not prove that a broker is unavailable. After a timeout, the broker is included
+    /// only if it is also fenced or has not fetched metadata for a long time.
     package var unresponsiveBrokers: Set<BrokerID> {
         let failed = brokers.filter { broker in
             switch broker.reachability {

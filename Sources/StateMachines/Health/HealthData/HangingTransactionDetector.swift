@@ -23,8 +23,10 @@ package struct HangingTransactionDetector: Sendable {
 
     package init() {}
 
-    /// Records the first offset of the oldest open transaction in each leader partition that the event loop `index`
-    /// serves. Each event loop calls this method once a second.
+    /// Updates the detector with the open transactions of the event loop `index`. Each event loop calls this method
+    /// once a second for its share of the partitions that the broker leads.
+    ///
+    /// - Parameter starts: For each partition, the first offset of the oldest open transaction.
     package mutating func record(
         _ starts: [(partition: TopicPartition, offset: Offset)], ofLoop index: Int, at now: Instant
     ) {

@@ -11,8 +11,7 @@ package struct LogGrowth: Hashable, Sendable {
 
     /// The bytes that are expected to be appended to the logs during `period`.
     private var appended = 0.0
-    /// The expected growth of the logs in bytes during the forecast period, after retention has deleted the old
-    /// segments.
+    /// The expected net growth of the logs during `period`: the appended bytes minus the bytes that retention deletes.
     private var retained = 0.0
 
     package init() {}

@@ -31,14 +31,16 @@ package struct MirrorHealthData: Hashable, Sendable {
         package var topics: [Topic] = []
         /// The reason why the mirror's coordinator cannot reach the source cluster.
         package var sourceFailure: String?
-        /// The problems that prevent the mirror from copying records, from failing over, or from updating its failover
-        /// offsets. The failover offsets are the offsets at which a failover would truncate the logs. The failures of
-        /// individual topics are in `Topic.failure` instead.
+        /// The problems that affect the mirror as a whole. For the failure of a single topic, see `Topic.failure`.
+        ///
+        /// Such a problem can stop the copying of records or block a failover. It can also mean that a failover would
+        /// discard the newly copied records.
         package var problems: [String] = []
-        /// The topics that have failed over, and for which the former source cluster has records beyond the failover
-        /// offsets.
+        /// The topics whose contents have diverged between the two clusters after a failover. The former source cluster
+        /// has newer records that the destination cluster lacks.
         package var divergedTopics: [Identifier] = []
-        /// The coordinator's warnings about conditions that do not stop the mirror but weaken one of its guarantees.
+        /// Warnings from the broker that coordinates the mirror. Each warning describes a condition in which the mirror
+        /// keeps running, but with a weaker guarantee.
         package var warnings: [String] = []
     }
 
@@ -60,8 +62,8 @@ package struct MirrorHealthData: Hashable, Sendable {
     /// had all records of the source topic.
     package var lagTime: Duration? { activeTopics.compactMap(\.lagTime).max() }
 
-    /// The age of the mirror's newest cut. A cut is the consistent set of offsets to which a failover truncates the
-    /// topics. If the topics have cuts of different ages, the value is the greatest age.
+    /// The age of the newest data that a failover would keep. A failover truncates each topic to its latest
+    /// transactionally consistent offsets. If the age differs between topics, the value is the greatest age.
     package var cutAge: Duration? { activeTopics.compactMap(\.cutAge).max() }
 }
 
@@ -86,8 +88,8 @@ extension MirrorHealthData.Topic {
         // The lag is unknown if the source cluster is unreachable, because the last known end offsets of the source
         // partitions may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
-        // A negative `lagMs` means that the mirror is not copying the partition. In that case, estimate the lag with
-        // `cutAge`, which is the age of the data that a failover would keep.
+        // A negative `lagMs` means that the mirror is not copying the partition, so the lag must be estimated. The
+        // estimate is `cutAge`, which measures how far out of date the topic would be if it failed over now.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
         }.max()
@@ -116,11 +118,11 @@ extension ClusterHealthData {
         }
     }
 
-    /// The cluster mirrors in the order of their names. Each mirror includes its progress if the mirror's coordinator
-    /// has responded.
+    /// The cluster mirrors, sorted by name. Each mirror includes its progress if the mirror's coordinator has
+    /// responded.
     ///
-    /// If a node has collected this health data for its own metrics, the list omits the mirrors that other brokers
-    /// coordinate. Each of these mirrors appears in the metrics of its coordinator instead.
+    /// Brokers also use this list for their metrics (`observingNode` is then set). In that case, the list contains only
+    /// the mirrors that the broker itself coordinates, so that each mirror appears in the metrics of only one broker.
     package var mirrors: [MirrorHealthData] {
         let observed = nodesWithCurrentMetadata.flatMap(\.mirrors).filter {
             observingNode == nil || $0.coordinator == observingNode

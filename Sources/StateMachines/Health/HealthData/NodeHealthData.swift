@@ -40,8 +40,8 @@ package struct NodeHealthData: Hashable, Sendable {
         package let broker: BrokerID
         /// The log directory whose disk is slow, or nil if the network link to the broker is slow.
         package let path: String?
-        /// `latency` is the time that the replicas on the slow disk or network link take to acknowledge records. For
-        /// comparison, `reference` is the time that the other replicas take.
+        /// The acknowledgement latency of the slow replicas (`latency`) and, for comparison, of the other replicas
+        /// (`reference`).
         package let latency: Duration
         package let reference: Duration
 
@@ -70,15 +70,16 @@ package struct NodeHealthData: Hashable, Sendable {
     /// The values of the configs in `BrokerHealthData.replicaSettingNames`. Empty for a dedicated controller.
     package var replicaSettings: [String: Int] = [:]
     package var directories: [DirectoryHealthData] = []
-    /// The total size in bytes of the logs in all of the node's directories. The size is not kept per directory,
-    /// because several directories can share a file system.
+    /// The total size in bytes of the logs in all of the node's directories.
     package var logBytes: Int64 = 0
     /// The time since the latest request for the node's metrics. Nil if the node has received no such request since it
     /// started.
     package var scrapeAge: Duration?
     package var certificates: [Certificate] = []
-    /// The reason why brokers cannot connect to this broker's advertised address, or nil. The value is always nil once
-    /// a client has reached this broker, because the address may work for clients even if it fails for brokers.
+    /// The reason why this broker's advertised address seems to be unreachable, or nil if no problem is known.
+    ///
+    /// The reason comes from failed connection attempts by brokers. However, an address that fails for brokers may
+    /// still work for clients. The value is therefore always nil once a client has reached this broker.
     package var advertisedAddressFailure: String?
     package var failingRequests: [FailingRequests] = []
     package var failingServices: [FailingService] = []
@@ -89,8 +90,7 @@ package struct NodeHealthData: Hashable, Sendable {
     package var setAside: [SetAsideSummary] = []
     package var tieredPartitions: [TieredPartitionStatus] = []
     package var mirrors: [MirrorHealthData] = []
-    /// The topics that are read-only because a mirror is being switched over from this cluster to another cluster, and
-    /// the switch has not completed.
+    /// The topics that are read-only because of an unfinished mirror switchover from this cluster to another cluster.
     package var fencedTopics: [Identifier] = []
 
     package init(id: BrokerID, now: Timestamp) { (self.id, self.now) = (id, now) }
@@ -99,7 +99,7 @@ package struct NodeHealthData: Hashable, Sendable {
 /// A peer to which the reporting node has been unable to open new connections for several seconds.
 package struct UnreachablePeer: Hashable, Sendable {
     package enum Listener: String, CaseIterable, Sendable {
-        /// The inter-broker listener, which the other brokers probe.
+        /// The inter-broker listener. The other brokers test whether they can connect to this listener.
         case broker
         /// The controller listener. The other voters test whether they can connect to this listener.
         case controller
@@ -189,11 +189,11 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// A summary of one category of data problems on a node (docs/design/replication.md). `impact` names the category, and
-/// `entries` is the number of incidents in that category. A node reports one summary for each category.
+/// A summary of one category of data problems on a node (docs/design/replication.md). Examples of categories are:
 ///
-/// Examples of categories are lost records, corrupt records, and records that the node has removed from a partition log
-/// but still keeps on disk (*set-aside* records).
+/// - Set-aside records. The node has removed these records from a partition log, but keeps a copy on disk.
+/// - Lost records.
+/// - Corrupt records.
 package struct SetAsideSummary: Hashable, Sendable {
     /// The kind of data problem that this summary counts:
     ///
@@ -222,16 +222,16 @@ package struct SetAsideSummary: Hashable, Sendable {
         )
     }
 
-    /// Parses all lines of a node's summary of the records that it has lost or has moved out of its logs (set aside).
-    /// Malformed lines are skipped.
+    /// Parses a node's report of its data problems, such as lost or corrupt records. Each line of `text` is one
+    /// summary. Malformed lines are skipped.
     package static func all(in text: String) -> [SetAsideSummary] {
         text.split(separator: "\n").compactMap { SetAsideSummary(line: $0) }
     }
 
     var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
 
-    /// The partitions that the text `examples` mentions. The list can be incomplete, because `examples` describes only
-    /// the oldest of the incidents that this summary counts.
+    /// The affected partitions, parsed from the string `examples`. That string describes only the oldest incidents, so
+    /// the list can be incomplete.
     var partitions: [TopicPartition] {
         examples.split(separator: ",").compactMap { example in
             example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
@@ -241,7 +241,7 @@ package struct SetAsideSummary: Hashable, Sendable {
     /// True if this summary reports that the broker is not allowed to delete records. After a recovery of the metadata
     /// quorum, brokers delete no records until an operator confirms the recovery (docs/design/quorum.md).
     ///
-    /// In such a summary, `entries` is the number of log directories that the broker still has to scan. The scan looks
-    /// for records that were removed from a log but kept on disk.
+    /// If the value is true, the property `entries` has a special meaning. It counts the log directories that the
+    /// broker has not yet scanned for saved copies of removed records.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

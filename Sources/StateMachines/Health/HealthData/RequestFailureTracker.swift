@@ -3,9 +3,9 @@ package import Model
 /// A tracker of the writes, reads and coordinator requests that keep failing because of the broker. The health checks
 /// report these failures even if they affect only one client. `SustainedFailureTracker` covers all other failures.
 ///
-/// A *streak* is a series of failures of the same kind, such as writes to one partition, without a long gap. Clients
-/// retry their requests, so a streak ends by itself when the requests succeed. Successful requests therefore need no
-/// bookkeeping.
+/// A *streak* is a series of failures of the same kind, such as failed writes to one partition. Clients retry, so new
+/// failures keep arriving for as long as the problem lasts. The tracker therefore ends a streak when no failure has
+/// arrived for a while, and does not need to record successful requests.
 package struct RequestFailureTracker: Sendable {
     /// The longest time between two failures that still count as one continuous series of failures.
     static let gapMax = Duration.seconds(10)
@@ -36,7 +36,8 @@ package struct RequestFailureTracker: Sendable {
 
     private var streaks: [Key: Streak] = [:]
     private var coordinatorStreak: Streak?
-    /// The quota throttle that ends last, among the recorded throttles that last at least `blockingThrottleTime`.
+    /// The quota throttle to report. Throttles shorter than `blockingThrottleTime` are ignored. If there are several
+    /// long throttles, the tracker keeps the throttle with the latest end time.
     private var throttle: (end: Instant, failure: FailingService)?
     /// The high watermark of each partition that this broker leads and that has records above its high watermark. The
     /// outer key is the index of the event loop that serves the partition.
@@ -67,8 +68,10 @@ package struct RequestFailureTracker: Sendable {
         coordinatorStreak.flatMap { now - $0.latest <= Self.coordinatorGapMax ? $0 : nil }
     }
 
-    /// Records that a quota throttles a client for the time `length`. The tracker reports even a single long throttle
-    /// until that throttle ends, because a blocked client sends no further requests that could show the problem.
+    /// Records that a quota throttles a client for the duration `length`.
+    ///
+    /// A single long throttle counts as an ongoing failure until the throttle ends. The tracker cannot wait for the
+    /// failure to recur, because the throttled client sends no further requests.
     package mutating func recordThrottle(of length: Duration, cause: String, at now: Instant) {
         guard length >= Self.blockingThrottleTime, now + length > throttle?.end ?? now else {
             return

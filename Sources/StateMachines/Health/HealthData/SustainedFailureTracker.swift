@@ -56,9 +56,8 @@ package struct SustainedFailureTracker: Sendable {
         var count = 0
         var hosts: Set<String> = []
         var share: RecentShare
-        /// The number of failed requests that were recorded since the last call of `recordRequests(_:of:at:)`. That
-        /// method receives a request count that includes the failed requests. It subtracts this number, so that the
-        /// failed requests do not also count as successes.
+        /// The number of failed requests since the last call of `recordRequests(_:of:at:)`. That method receives the
+        /// total number of requests, and subtracts this value to get the number of successful requests.
         var uncountedRequests = 0
     }
 
@@ -174,11 +173,10 @@ extension SustainedFailureTracker.Streak {
         }
     }
 
-    /// True if this series of failures must be reported. Normally, the failures must be frequent enough and must have
-    /// lasted long enough.
+    /// True if this series of failures must be reported.
     ///
-    /// A failure that the node itself has caused is reported at once. This exception does not apply to failed
-    /// connections to a listener.
+    /// If the node itself is at fault, the first failure is reported, unless it is a failed connection to a listener.
+    /// All other failures are reported only once they are frequent enough and have lasted long enough.
     fileprivate var isSustained: Bool {
         if failure.origin == .node, failure.scope != .listener { return true }
         return hasRequiredShare && count >= SustainedFailureTracker.countMin
@@ -188,7 +186,8 @@ extension SustainedFailureTracker.Streak {
 
 /// The fraction of the recent attempts that have failed. Older attempts have less weight than newer attempts.
 private struct RecentShare {
-    /// The time constant, in milliseconds, with which the older counts of failures and successes lose their weight.
+    /// The time constant, in milliseconds, for the decay of the failure and success counts. A larger value makes old
+    /// attempts count for longer.
     private static let decayMilliseconds = 5_000.0
 
     private var (failures, successes) = (0.0, 0.0)

@@ -5,30 +5,32 @@ public import Records
 /// A run of record batches in one segment, called a *span*. Each span starts where the previous span of the segment
 /// ends.
 ///
-/// A span stores the values that are needed to detect corruption in data that has no checksum of its own: the batches'
-/// base offsets and leader epochs, which the batch CRC does not cover, and the entries of the transaction index.
+/// The batch CRC does not cover a batch's base offset or leader epoch, and the transaction index has no checksum. A
+/// span stores values with which the broker can detect corruption in this unprotected data.
 public struct LogSpan: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
-        /// Batches of one leader epoch without an offset gap. The base offset of each batch can therefore be computed
-        /// from the start of the span.
+        /// Batches that have the same leader epoch and no offset gaps. Each batch must start at the offset at which the
+        /// previous batch ends.
         case consecutive(LeaderEpoch)
         /// Batches with offset gaps, for example after compaction. `digest` is the sum of one hash per batch. Each hash
         /// covers the batch's base offset and leader epoch (`LogSpan.digest(of:)`).
         case sparse(digest: UInt64)
         /// Batches that this broker has not verified yet, for example because Apache Kafka wrote them.
         case unverified
-        /// Offsets whose segment files were lost. The span has no bytes.
+        /// A range of offsets whose segment files were lost. The range occupies no bytes on disk.
         case missing
     }
 
-    /// The maximum size in bytes of a span (run of batches) that has offset gaps. One hash covers all batch headers of
-    /// such a span, so the limit bounds the number of headers that a read must verify.
+    /// The maximum size in bytes of a span (run of batches) that has offset gaps. Such a span has a single hash for all
+    /// its batch headers. To verify one batch, the broker must therefore read all headers of the span. This limit
+    /// bounds that work.
     static let sparseBytesMax = 4 << 20
 
     public var kind: Kind
     public var end: LogPoint
-    /// The sum of the hashes of the aborted transactions whose abort markers are in this run of batches. The value is
-    /// used to verify the transaction index, which has no checksum.
+    /// A checksum that is used to verify the transaction index, because the index file has no checksum of its own. The
+    /// value is a sum of hashes, with one hash for each transaction that has its abort marker in this `LogSpan` (a
+    /// sequence of record batches).
     public var abortedDigest: UInt64 = 0
 
     public init(_ kind: Kind, end: LogPoint) {
@@ -36,7 +38,7 @@ public struct LogSpan: Hashable, Sendable {
         self.end = end
     }
 
-    /// Creates the span (run of batches) that represents an empty segment. The span has no bytes.
+    /// Creates a `LogSpan` that describes an empty segment. `segment` is the segment's base offset.
     public init(emptyAt segment: Offset) {
         self.init(.consecutive(.none), end: LogPoint(startOf: segment))
     }
@@ -61,7 +63,8 @@ public struct LogSpan: Hashable, Sendable {
     }
 }
 
-/// A run of batches in one segment (`LogSpan`), together with the point at which the run starts.
+/// A sequence of adjacent record batches in one segment. Unlike `LogSpan`, this type also stores the offset and the
+/// byte position at which the sequence starts.
 public struct LocatedSpan: Hashable, Sendable {
     public let start: LogPoint
     public let end: LogPoint
@@ -70,24 +73,26 @@ public struct LocatedSpan: Hashable, Sendable {
     public var bytes: Range<Int> { start.position..<end.position }
     public var offsets: Range<Offset> { start.offset..<end.offset }
 
-    /// The leader epoch that all batches of the span share, or nil unless the span's kind is `consecutive`.
+    /// The leader epoch that these batches share, or nil if `kind` is not `consecutive`. The other kinds store no
+    /// epoch.
     public var epoch: LeaderEpoch? {
         if case .consecutive(let epoch) = kind { epoch } else { nil }
     }
 
-    /// The hash of the base offsets and leader epochs of the span's batches, or nil unless the span's kind is `sparse`.
+    /// A hash of the base offsets and leader epochs in this run of batches. Only a run with offset gaps (the kind
+    /// `sparse`) stores this hash. The value is nil for all other kinds.
     public var digest: UInt64? {
         if case .sparse(let digest) = kind { digest } else { nil }
     }
 
-    /// Returns true if `batch` could be one of the batches that this span describes. Does not verify the span's hash
-    /// (`digest`).
+    /// Returns true if `batch` could belong to this span, which is a sequence of adjacent batches in a segment.
     ///
-    /// The batch must start at or after `point.offset`, and must end within the span's offsets and file positions. If
-    /// the span has a leader epoch, the batch must also have that epoch, and must start exactly at `point.offset`.
+    /// The batch must fit between `point` and the end of the span, both in offsets and in bytes. If the span's kind is
+    /// `consecutive`, the batch must also start exactly at `point.offset` and have the span's leader epoch. This method
+    /// does not verify the span's hash (`digest`).
     ///
-    /// - Parameter point: The batch's file position, and the lowest base offset that the batch can have. The point must
-    ///   lie within this span.
+    /// - Parameter point: The batch's file position and its lowest possible base offset. The point must lie within this
+    ///   span.
     public func permits(_ batch: RecordBatchHeader, at point: LogPoint) -> Bool {
         guard batch.baseOffset >= point.offset, batch.nextOffset <= end.offset,
             point.position + batch.sizeInBytes <= end.position
@@ -101,8 +106,10 @@ public struct LocatedSpan: Hashable, Sendable {
 public struct SegmentSpans: Hashable, Sendable {
     public private(set) var all: [LogSpan]
 
-    /// Creates the list of spans (runs of batches) of the segment with the base offset `segment`. Pass no spans for an
-    /// empty segment.
+    /// Creates the list of spans for one segment. A span describes a run of consecutive record batches.
+    ///
+    /// - Parameter spans: The segment's spans, or an empty array if the segment is empty.
+    /// - Parameter segment: The segment's base offset.
     public init(_ spans: [LogSpan] = [], in segment: Offset) {
         all = spans.isEmpty ? [LogSpan(emptyAt: segment)] : spans
     }
@@ -180,14 +187,16 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Removes everything after `point` from this list of spans. Each span describes a sequence of adjacent batches. If
-    /// `point` lies inside a span, that span is shortened.
+    /// Truncates this list at `point`. Each element of the list is a span, which describes a run of adjacent batches.
+    /// If `point` lies inside a span, that span is shortened.
     ///
     /// The caller must call `setAborted` afterwards, to update the spans' information about aborted transactions.
     ///
-    /// - Parameter removedDigest: The sum of the hashes (`LogSpan.digest(of:)`) of the batches that are removed from
-    ///   the shortened span. A span with offset gaps stores the sum of all its batches' hashes, and this method
-    ///   subtracts `removedDigest` from that sum. If `removedDigest` is nil, such a span becomes `unverified`.
+    /// A span with offset gaps stores a digest, which is the sum of its batches' hashes (`LogSpan.digest(of:)`). To
+    /// shorten such a span, the method subtracts `removedDigest` from the stored digest.
+    ///
+    /// - Parameter removedDigest: The sum of the hashes of the batches that are cut off the shortened span. If the span
+    ///   has a digest and this value is nil, the span is marked as `unverified`.
     public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
         guard let span = span(at: point.position) else { return }
         all.removeSubrange(index(at: point.position)...)
@@ -201,8 +210,8 @@ public struct SegmentSpans: Hashable, Sendable {
         if all.isEmpty { all = [LogSpan(emptyAt: point.segment)] }
     }
 
-    /// Adds the hash of an aborted transaction to the `abortedDigest` of the span (run of batches) that contains the
-    /// transaction's abort marker.
+    /// Adds an aborted transaction to the checksum of aborted transactions (`abortedDigest`). Each range of batches
+    /// (`LogSpan`) has its own checksum. This method updates the range that contains the transaction's abort marker.
     public mutating func addAborted(_ transaction: AbortedTransaction) {
         let index = all.firstIndexAfter { $0.end.offset > transaction.lastOffset }
         guard index < all.count else { return }

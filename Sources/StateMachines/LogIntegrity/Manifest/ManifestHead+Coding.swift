@@ -92,12 +92,11 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes the body of a log's manifest file. The body is a list of `spans`, and each span describes a sequence of
-    /// adjacent record batches.
+    /// Encodes `spans` as the body of a log's manifest file. Each span describes a sequence of adjacent record batches.
     ///
-    /// - Returns: The encoded body, and a reference to the body for the file's header. The reference holds the body's
-    ///   checksum, and marks all spans as valid. The caller must set the reference's `position` to the position of the
-    ///   body in the file.
+    /// - Returns: The encoded `bytes`, and the `reference` with which the file's header points to these bytes. The
+    ///   reference holds the checksum, and marks all spans as valid. The caller must set `reference.position` to the
+    ///   file position at which it writes the bytes.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }

@@ -6,15 +6,18 @@ public struct ManifestHead: Hashable, Sendable {
     /// The maximum number of runs of batches (`LogSpan`) that fit into the manifest's head.
     public static let spansMax = 7
 
-    /// The location of the manifest's body in the manifest file. The body lists the log's older spans (runs of
-    /// batches), whereas the head lists the newest spans.
+    /// The location of the body section within a manifest file.
+    ///
+    /// A manifest file lists the batches of a log in two sections. The head section lists the newest batches, and the
+    /// body section lists the older batches.
     public struct BodyReference: Hashable, Sendable {
         public var position = 0
         public var spanCount = 0
         public var checksum: UInt32 = 0
-        /// The indexes of the entries in the manifest's body that are still valid. Each entry describes a run of
-        /// batches that the log is required to contain. The entries outside this range describe batches that have since
-        /// been deleted or truncated.
+        /// The index range of the valid entries in the manifest's body.
+        ///
+        /// The body is the part of the manifest file that lists the log's older batches. The log must contain all
+        /// batches that the valid entries describe. The batches of the other entries have been deleted or truncated.
         public var claimed = 0..<0
 
         public init() {}
@@ -29,10 +32,10 @@ public struct ManifestHead: Hashable, Sendable {
     public var generation: Int64 = 0 {
         didSet { lastSyncedSegment = .zero }
     }
-    /// The base offset of the newest segment that has been at least partly synced since the log's latest truncation.
+    /// The base offset of the newest segment that contains synced data. A truncation of the log resets the value.
     ///
-    /// `syncedPoint` can lie in an older segment. `syncedPoint` is the end of the last batch that this header
-    /// describes. The header has a fixed size, so it sometimes has no space to describe the newest synced batches.
+    /// The value cannot be derived from the manifest's list of synced batches, which ends at `syncedPoint`. That list
+    /// has limited space for the newest batches, so it can end in an older segment.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -40,25 +43,32 @@ public struct ManifestHead: Hashable, Sendable {
     public var isTiered = false
     /// True if the partition had other replicas when this replica last received its assignment.
     public var hasOtherReplicas = false
-    /// True if the log's recovery point may have been lowered after it was checkpointed, because of a truncation or a
-    /// corrupt batch. The checkpointed recovery point then does not prove that any record is durable or intact.
+    /// True if the recovery point in the checkpoint file may be too high. A truncation or a corrupt batch can lower the
+    /// log's recovery point after the checkpoint was written. Recovery then must not take the checkpoint as proof that
+    /// records are durable or intact.
     public var isRecoveryPointStale = false
     /// True if this replica must replace its log with a new copy of the leader's log. This replica may have missed
     /// tombstones or transaction markers, because the leader's compaction removed them before this replica could fetch
     /// them.
     public var needsRebuild = false
-    /// True if the replica copied this log from the leader to replace its old log. If the broker finds the files of the
-    /// old log on disk, it must keep them for an operator instead of deleting them.
-    public var isRebuilt = false
-    /// The end offset of the latest appended batch that follows or contains an offset gap, or zero if no such batch has
-    /// been appended. The log raises this value before it writes such a batch. A truncation can lower the value.
+    /// True if this log was copied from the leader to replace the replica's old log.
     ///
-    /// After a crash, the log can contain new batches that the manifest does not describe yet. Recovery accepts gaps
-    /// among these batches up to this offset. Without this value, recovery would mistake a valid gap for damage.
+    /// If the replacement is interrupted, the old log's files can remain on disk. This flag makes the broker keep these
+    /// files for an operator instead of deleting them.
+    public var isRebuilt = false
+    /// An upper bound for the log's valid offset gaps, such as the gaps that compaction leaves.
+    ///
+    /// After a crash, the manifest may not list the log's newest batches yet. If recovery finds a gap among these
+    /// batches, it accepts the gap as valid up to this offset, instead of treating the gap as damage.
+    ///
+    /// The value starts at zero. Before the log writes a batch that follows or contains a gap, the log raises the value
+    /// to the batch's end offset. A truncation can lower the value.
     public var gapEnd = Offset.zero
-    /// Below this offset, the log may contain batches that the manifest file does not describe. In that part of the
-    /// log, recovery cannot determine whether an offset gap is valid or is caused by lost records. Recovery treats all
-    /// such gaps as valid.
+    /// The offset below which the log may contain batches that its manifest file does not list, for example after a
+    /// crash during a truncation.
+    ///
+    /// Recovery needs the manifest's list to distinguish a valid offset gap from lost records. Below this offset,
+    /// recovery therefore assumes that any gap between unlisted batches is valid.
     public var unlistedEnd = Offset.zero
     /// The offset range in which a compaction or a repair has begun to replace segments. The manifest may still
     /// describe the old segments, so recovery does not compare the segments in this range with the manifest.
@@ -78,8 +88,10 @@ public struct ManifestHead: Hashable, Sendable {
     /// other logs.
     public var retained: DeletedLogState?
     public var body = BodyReference()
-    /// The log's newest spans. A span describes a sequence of adjacent batches in a segment. This list is never empty.
-    /// The older spans are stored in a separate part of the manifest file (see `body`).
+    /// The manifest's newest entries. Each entry describes a sequence of adjacent record batches in one segment. This
+    /// list is never empty.
+    ///
+    /// The manifest file stores its older entries separately, at the position that `body` gives.
     public var recentSpans: [LogSpan]
 
     /// Creates the header of the manifest file for an empty log.
@@ -93,11 +105,10 @@ public struct ManifestHead: Hashable, Sendable {
     /// The point in the log up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The place in the log at which the replay of the write-ahead journal starts to write batches.
+    /// The position in the log at which the replay of the write-ahead journal starts. Replay skips all earlier batches.
     ///
-    /// The replay must skip the journal entries for earlier batches. Each entry states the file position of its batch.
-    /// For an earlier batch, that position may be outdated, because a compaction or a repair may have replaced the
-    /// segment.
+    /// The journal stores each batch together with its position in the segment file. A compaction or a repair may have
+    /// rewritten the earlier part of the log, so replaying an earlier batch could write it to the wrong position.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }

@@ -25,7 +25,8 @@ public struct ReplicaHealth: Hashable, Sendable {
             self.unreliableOffset = unreliableOffset
         }
 
-        /// Returns a loss that covers both this loss and an `earlier` loss.
+        /// Combines this description of lost records with an `earlier` description. The result covers the records of
+        /// both.
         public func merged(with earlier: Loss?) -> Loss {
             Loss(
                 provenEnd: max(provenEnd, earlier?.provenEnd ?? provenEnd),
@@ -48,8 +49,9 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// Describes why the log may have lost records at its end, and which end offset the log had before. Nil if the log
     /// has every record that this replica has acknowledged.
     public var loss: Loss?
-    /// The offset ranges of the lost segments and the corrupt batches that log recovery has found and left in place, in
-    /// ascending order. Ranges below the log start offset are omitted.
+    /// The damaged offset ranges that log recovery has found but has not removed from the log, in ascending order. A
+    /// range is damaged if its segment is lost or its batches are corrupt. Ranges below the log start offset are
+    /// omitted.
     public var damagedRanges: [DamagedRange]
     /// The corrupt offset ranges that the log scrubber, a background task, is checking or repairing. Ranges below the
     /// log start offset are omitted. A range is added in two cases:
@@ -101,27 +103,29 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// Returns the most serious reason to replace this log with a copy of the leader's log (a rebuild), or nil if the
     /// log needs no rebuild.
     ///
-    /// - Parameter isCompacted: True if the topic is compacted. This decides whether an offset gap in the fetched
-    ///   records causes a rebuild. In a compacted topic it does, because the follower may have missed tombstones that
-    ///   the leader has compacted away. In any other topic it does not, because the gap may mean that the leader has
-    ///   lost records.
+    /// - Parameter isCompacted: True if the topic is compacted. This matters if the follower has found an offset gap in
+    ///   the leader's log. In a compacted topic, the follower may have missed tombstones in that gap, so it needs a
+    ///   rebuild. In other topics, the gap may mean that the leader has lost records, so the follower keeps its own
+    ///   log.
     public func rebuildCause(isCompacted: Bool) -> RebuildCause? {
         if isRepairedByRebuild, !damagedRanges.isEmpty || !corruptRanges.isEmpty { return .damage }
         if loss?.unreliableOffset != nil { return .unreliableRecords }
         return hasMissedCompaction && isCompacted ? .missedCompaction : nil
     }
 
-    /// The offset after the last record that is damaged or may differ from the leader's record, or zero if the log has
-    /// no such record. A rebuild of the log copies at least the records below this offset from the leader.
+    /// The offset after the log's last untrusted record, or zero if all records are trusted. A record is untrusted if
+    /// it is damaged or may differ from the leader's copy. A follower that rebuilds its log must copy the leader's log
+    /// at least up to this offset.
     public var untrustedEnd: Offset {
         let unreliableEnd = loss?.unreliableOffset == nil ? nil : loss?.provenEnd
         return (damagedRanges.map(\.offsets.upperBound) + corruptRanges.map(\.to))
             .reduce(unreliableEnd ?? .zero, max)
     }
 
-    /// True while the log scrubber, a background task, is repairing a part of the log. Also true while damage that log
-    /// recovery has found is waiting for the scrubber's check. The replica must not rejoin the ISR while the value is
-    /// true.
+    /// True if a repair of the log is running or pending. The replica must not rejoin the ISR during that time.
+    ///
+    /// A background task, the log scrubber, performs the repairs. A repair counts as pending if log recovery has found
+    /// damage and the scrubber has not checked that damage yet.
     public var isBeingRepaired: Bool {
         corruptRanges.contains { range in
             guard range.isSuspected else { return !range.isUnrepaired }
@@ -129,14 +133,14 @@ public struct ReplicaHealth: Hashable, Sendable {
         }
     }
 
-    /// Returns the first damaged offset range at which a read from `offset` must stop.
+    /// Returns the first offset range that blocks a read from `offset`, or nil if nothing blocks the read.
     ///
-    /// - Parameter isReadCommitted: True for a `read_committed` consumer. If the damaged records might include a
-    ///   transaction's commit or abort marker, the outcome of that transaction is unknown. The consumer must stop
-    ///   before the transaction, so the returned range starts at the transaction's first record.
-    /// - Parameter stopsAtGaps: True if the read must also stop at an offset gap that might be a lost segment
-    ///   (`unconfirmedGaps`). A `read_committed` consumer cannot read the records before such a gap either, so its
-    ///   range starts at offset 0.
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. Damage may have destroyed a transaction's
+    ///   commit or abort marker, which leaves the transaction's outcome unknown. The returned range then starts at the
+    ///   transaction's first record.
+    /// - Parameter stopsAtGaps: True if an offset gap that might be a lost segment also blocks the read. A lost segment
+    ///   might have held the markers of earlier transactions. For a `read_committed` consumer, the returned range
+    ///   therefore starts at offset 0.
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {
@@ -160,7 +164,7 @@ public struct DamagedRange: Hashable, Sendable {
     public enum Cause: Hashable, Sendable {
         /// A segment file was deleted, emptied or shortened.
         case missing
-        /// The batches fail their CRC check or contradict the manifest.
+        /// The batches fail their CRC check, or do not match their description in the log's manifest file.
         case corrupt
     }
 

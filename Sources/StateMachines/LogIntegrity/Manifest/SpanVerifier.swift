@@ -6,7 +6,8 @@ public import Records
 public struct SpanVerifier: Sendable {
     private let spans: SegmentSpans
     private var point: LogPoint
-    /// The sum of the hashes (`LogSpan.digest(of:)`) of the batches that have been read in the current span.
+    /// The sum of the hashes of the batches read so far in the current span (see `LogSpan.digest(of:)`). A span is a
+    /// run of consecutive batches that has one entry in the log's manifest file.
     private var digest: UInt64 = 0
 
     public init(_ spans: SegmentSpans) {
@@ -14,9 +15,11 @@ public struct SpanVerifier: Sendable {
         point = LogPoint(startOf: spans.end.segment)
     }
 
-    /// Returns true if `batch`, which must be the segment's next batch, matches the manifest. For a run of batches with
-    /// offset gaps, the manifest has only one hash of the whole run. This method may therefore detect a corrupt batch
-    /// in such a run only when it receives the run's last batch.
+    /// Returns true if `batch` matches its description in the log's manifest file. The caller must pass the segment's
+    /// batches in order.
+    ///
+    /// Corruption may be detected late in a sequence of batches that has offset gaps. The manifest stores one hash for
+    /// that whole sequence, and this method can check the hash only at the sequence's last batch.
     public mutating func accepts(_ batch: RecordBatchHeader) -> Bool {
         guard let span = spans.span(at: point.position), span.permits(batch, at: point) else {
             return false

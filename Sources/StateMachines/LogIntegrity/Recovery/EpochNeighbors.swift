@@ -10,9 +10,10 @@ public struct EpochNeighbors: Sendable {
         /// The batch's leader epoch is corrupt. `original` is the presumed correct epoch: the epoch of the preceding
         /// batch, or else the epoch of the next batch.
         case corrupt(original: LeaderEpoch)
-        /// The batch is left over from before a truncation. If the log is truncated and new batches are appended, a
-        /// power failure can leave the old batches in the file behind the new batches. A batch gets this verdict if
-        /// both it and the next batch have a lower leader epoch than the preceding batch.
+        /// The batch was removed by a truncation, but a power failure has left it in the file, after newer batches.
+        ///
+        /// Recovery recognizes this case when the leader epoch decreases at this batch and is still too low in the next
+        /// batch.
         case stale
     }
 
@@ -44,9 +45,11 @@ public struct EpochNeighbors: Sendable {
         guard epoch >= .none else { return corrupt }
         guard let next, next != epoch else { return .plausible }
         if next > epoch {
-            // The leader epoch rises after this batch, which normally just means that a new leader was elected. But
-            // corruption may instead have lowered this batch's epoch. Report corruption if the preceding batch's epoch
-            // is unknown, and the leader epoch checkpoint lists the higher epoch for this batch too.
+            // The next batch has a higher leader epoch. Normally this means that a new leader was elected, but
+            // corruption could also have lowered this batch's epoch.
+            //
+            // If the previous batch's epoch is unknown, look up this batch in the leader epoch checkpoint. If the
+            // checkpoint has the next batch's epoch for this batch, then the epoch in this batch's header is corrupt.
             return previous == nil && checkpointed == next ? corrupt : .plausible
         }
         // The next batch has a lower leader epoch than this batch, but epochs never decrease. Corruption has therefore

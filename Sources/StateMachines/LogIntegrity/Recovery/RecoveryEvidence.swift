@@ -44,10 +44,11 @@ public struct RecoveryEvidence: Sendable {
     /// log directory's write-ahead journal, so it does not depend on the log's manifest file or on the checkpoint
     /// files.
     public var durableEnd = Offset.zero
-    /// The offset below which the log may have lost acknowledged records, according to the log directory's journal.
+    /// The end offset of a possible loss of acknowledged records, according to the log directory's write-ahead journal.
     ///
+    /// - A positive offset means that records below this offset may be lost.
+    /// - Zero is a special value. It means that records may be lost at unknown offsets.
     /// - Nil means that the journal shows no loss.
-    /// - Zero means that records may be lost, but that their offsets are unknown.
     public var lostEnd: Offset?
     /// The log directories whose write-ahead journals the broker has replayed during startup. The value is nil if the
     /// broker opens this log after the startup has finished.
@@ -78,13 +79,17 @@ public struct SegmentExamination: Hashable, Sendable {
     public let isTrusted: Bool
     /// The offset from which recovery must read and verify the segment's batches.
     public let scanStart: Offset
-    /// The offset up to which log recovery accepts offset gaps that the log's manifest file does not list. The manifest
-    /// file may not list the batches that were written just before a crash, for example. If such a batch follows a gap
-    /// and ends above this offset, recovery treats the batch as invalid.
+    /// The offset up to which log recovery accepts offset gaps between batches. If a batch follows a gap and ends above
+    /// this offset, recovery treats the batch as invalid.
+    ///
+    /// Batches that are listed in the log's manifest file are exempt from this limit. The limit affects, for example,
+    /// batches that were written just before a crash.
     public let gapEnd: Offset
-    /// The offset below which all batches of the log are known to have been synced to disk. Batches at higher offsets
-    /// may exist only in the page cache. Recovery writes these batches again, with the same bytes at the same file
-    /// position, to make sure that the next sync stores them on disk.
+    /// The offset below which all batches of the log are known to have been synced to disk.
+    ///
+    /// Batches at higher offsets may exist only in the page cache. If an earlier sync has failed, the kernel may have
+    /// marked their pages as clean. Recovery therefore writes these batches again, unchanged, so that the next sync
+    /// stores them on disk.
     public let provenEnd: Offset
     /// The offset below which the batches are known to have been durable. Invalid bytes below this offset are
     /// corruption, and cannot be a torn write.

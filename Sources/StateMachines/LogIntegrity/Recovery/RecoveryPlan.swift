@@ -5,16 +5,17 @@ public struct RecoveryPlan: Hashable, Sendable {
     /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery normally saves the
     /// removed data on disk, so that an operator can examine it.
     public var truncationPoint: LogPoint?
-    /// The points at which recovery shortens inactive segments that end with invalid bytes. Each point is the start of
-    /// the invalid bytes. Recovery removes these bytes, but keeps the later segments.
+    /// The positions at which recovery truncates individual inactive segments, to remove invalid bytes from their ends.
+    /// Unlike a truncation of the whole log, this keeps the later segments.
     public var trims: [LogPoint] = []
     /// The offset ranges whose segment files were lost, in ascending order.
     public var missing: [Range<Offset>] = []
     /// The corrupt ranges that stay in the log until they are repaired, in ascending order.
     public var damage: [SegmentDamage] = []
-    /// The offset range that covers all unexplained gaps between segments, or nil if there are none. A gap can result
-    /// from compaction or from a lost segment file. Normally the log's manifest file shows the cause. For these gaps it
-    /// does not, so the broker must compare the log with another replica.
+    /// An offset range that covers all unexplained offset gaps between segments, or nil if there is no such gap.
+    ///
+    /// A gap can result either from compaction or from a lost segment file. The broker must compare the log with
+    /// another replica to find out whether records were lost.
     public var unconfirmedOffsets: Range<Offset>?
     /// The evidence that records are missing at the end of the log, or nil if the log has every record that the replica
     /// may have acknowledged.
@@ -47,7 +48,8 @@ public enum RecoveryRejection: Hashable, Sendable {
 
 /// One decision of the `RecoveryPlanner`. Tests count these values to find the decisions that they never reach.
 public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
-    /// The log has segments but no valid manifest, so recovery accepts the segments as they are.
+    /// The log has segments, but no valid manifest file that lists their expected contents. Recovery therefore accepts
+    /// the segments as they are.
     case logAdopted
     /// A compaction or a repair was interrupted while it was replacing segments. Recovery therefore accepts the
     /// affected segments without comparing them with the manifest.
@@ -56,8 +58,7 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// deletion was interrupted.
     case leftoverAdopted
     /// Recovery has ignored the checkpointed recovery point, because the log might have been truncated after that
-    /// checkpoint. Recovery has instead used a lower offset: the offset up to which the manifest file records that the
-    /// log was synced.
+    /// checkpoint. Recovery has instead used the last synced offset from the log's manifest file, which is lower.
     case recoveryPointIgnored
     case cleanShutdownTrusted
     /// The log has batches that were written after the manifest was last updated, and recovery keeps these batches.

@@ -8,9 +8,11 @@ public import Model
 public struct RecoveryPlanner: Sendable {
     private let evidence: RecoveryEvidence
     private var head: ManifestHead? { evidence.manifest?.head }
-    /// The ranges of consecutive batches that each segment must contain according to the log's manifest file. The key
-    /// is the segment's base offset. The dictionary omits empty segments, and segments that an interrupted compaction
-    /// or repair may have replaced.
+    /// The expected contents of each segment, keyed by the segment's base offset. The values come from the log's
+    /// manifest file. Each `LogSpan` describes a range of consecutive batches.
+    ///
+    /// Empty segments have no entry. A segment also has no entry if an interrupted compaction or repair may have
+    /// replaced it.
     private let claims: [Offset: [LogSpan]]
     /// The offset range that each segment must cover according to the manifest, which is the file that lists the log's
     /// segments. The ranges are in ascending order. They include the offsets that the manifest already marks as lost.
@@ -69,11 +71,12 @@ public struct RecoveryPlanner: Sendable {
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
-            // An interrupted compaction may have merged the empty segment `end.segment` into an earlier segment. In
-            // that case, do not add the empty segment to `files`.
+            // An interrupted compaction may have merged the empty segment `end.segment` into an earlier segment. The
+            // empty segment then no longer exists, and must not be added to `files`. Assume such a merge if both of
+            // these conditions hold:
             //
-            // A compaction can merge a segment only if newer segments exist. The manifest file has limited space, so it
-            // may omit these newer segments. Look for them in `files` instead.
+            // - A newer segment file exists on disk, whether or not the log's manifest file lists it.
+            // - The empty segment is in `swapRange`, the offset range that the compaction was replacing.
             let index = files.count { $0.base < end.segment }
             let wasMerged = index < files.count && head?.swapRange?.contains(end.segment) == true
             if !wasMerged { files.insert((end.segment, nil), at: index) }
@@ -90,7 +93,8 @@ public struct RecoveryPlanner: Sendable {
             // after the checkpoint.
             let isCheckpointed = isClean || next.map { $0 < recoveryPoint } == true
             var scanStart = isAdopted ? recoveryPoint : min(recoveryPoint, claimed.end.offset)
-            // An earlier startup may have found a corrupt batch below the checkpointed recovery point.
+            // If the recovery point in the checkpoint file is marked as stale, scan the whole segment. The mark can
+            // mean that an earlier startup found a corrupt batch below that recovery point.
             if head?.isRecoveryPointStale == true, !isCheckpointed { scanStart = base }
             return SegmentExamination(
                 baseOffset: base, fileSize: size, nextSegment: next, claims: claimed,
@@ -184,8 +188,8 @@ public struct RecoveryPlanner: Sendable {
         let end = plan.truncationPoint ?? scans.last?.end ?? LogPoint(startOf: .zero)
         let later = examinations.count { $0.baseOffset > end.segment && $0.fileSize ?? 0 > 0 }
         let last = examinations.last { $0.baseOffset == end.segment }
-        // Allow recovery to remove a corrupt last batch in the same way as it removes a torn write, unless there is
-        // evidence that the batch was synced.
+        // Accept the plan if only the log's last batch is corrupt, and there is no evidence that this batch was synced.
+        // Such a batch may be a torn write, which recovery can safely remove.
         if later == 0, loss.provenEnd <= end.offset, last?.fileSize != nil, try !hasValidBatch(end)
         {
             return nil
@@ -201,12 +205,12 @@ public struct RecoveryPlanner: Sendable {
     /// the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
-            // The log has no manifest file. That is suspicious only if the log once had a manifest, and at least one of
-            // these conditions holds:
+            // The log has no manifest file. That is harmless if the log never had a manifest. If the manifest was lost,
+            // suspect lost records in either of these cases:
             //
-            // - The shutdown was unclean. The log start offset in the checkpoint file may then be outdated, so it
-            //   cannot show whether records are missing.
-            // - There is an offset gap between segments, which a lost segment file may have caused.
+            // - The shutdown was unclean. The checkpointed log start offset may then be outdated, so recovery cannot
+            //   use that offset to detect missing records.
+            // - There is an offset gap between segments, which may mean that a segment file was lost.
             let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
             return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
         }
@@ -241,11 +245,11 @@ public struct RecoveryPlanner: Sendable {
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // Records are missing at the start of the log. If no segment file is left, truncate the log at the first
-            // lost offset.
+            // Records are missing at the start of the log. There are two cases:
             //
-            // If segment files are left, this branch is reached only for the Raft metadata log. Leave that log
-            // unchanged, because Raft itself detects a gap between the metadata snapshot and the log.
+            // - All segment files are lost. Truncate the log at the first lost offset.
+            // - The log is the Raft metadata log, and still has segment files. Leave the log unchanged, because Raft
+            //   itself detects a gap between the metadata snapshot and the log.
             if first.fileSize == nil {
                 truncate(at: LogPoint(startOf: lost), .missingRangeCut, &plan)
             }
@@ -277,9 +281,10 @@ public struct RecoveryPlanner: Sendable {
         }
         let gap = scan.end.offset..<next
         if let lost = lostOffset(in: gap, after: scan) {
-            // Records are missing between this segment and the next segment. The log is known to have been synced up to
-            // the offset `provenEnd`. If the gap extends beyond that offset, a power failure may have lost unsynced
-            // writes, so truncate the log at the start of the gap.
+            // Records are missing between this segment and the next segment. Only the records below `provenEnd` are
+            // known to have been synced to disk. A gap that extends beyond `provenEnd` may therefore consist of
+            // unsynced writes that were lost in a power failure. In that case, truncate the log at the start of the
+            // gap.
             guard next <= provenEnd else {
                 truncate(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
                 return isCorrupt || distrustsHoles
@@ -330,8 +335,9 @@ public struct RecoveryPlanner: Sendable {
         if let lost = firstLostOffset(in: gap) { return lost }
         let isComplete = claims[scan.end.segment]?.last?.end == scan.end
         if scan.remainder != nil, !isComplete { return gap.lowerBound }
-        // In the metadata log, a gap before the first segment that the manifest lists is harmless. It results from a
-        // crash during the deletion of old segments. Any later gap means that records were lost.
+        // This case applies to the metadata log. A gap is harmless if it precedes all segments in the log's manifest
+        // file. A crash during the deletion of old segments leaves such a gap. Any later gap means that records were
+        // lost.
         if evidence.policy == .endAtAnyDamage {
             return gap.upperBound <= firstClaimedSegment ? nil : gap.lowerBound
         }

@@ -25,8 +25,11 @@ public struct DigestComparison: Sendable {
 
     public var isDone: Bool { index == marks.count }
 
-    /// Skips the ranges that would need a batch below `logStartOffset`, because the other replica does not serve
-    /// deleted records. A digest covers a whole range, so the rest of such a range cannot be compared either.
+    /// Advances the comparison past the records that the other replica has deleted. `logStartOffset` is that replica's
+    /// log start offset.
+    ///
+    /// The comparison uses one digest for each offset range. Computing a digest requires all batches of the range, so
+    /// this method skips the whole range even if only some of its batches are unavailable.
     public mutating func skipRanges(below logStartOffset: Offset) {
         while !isDone, next < logStartOffset { finishRanges(upTo: marks[index].end) }
     }

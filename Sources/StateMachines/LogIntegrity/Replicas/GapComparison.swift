@@ -2,13 +2,15 @@ public import Bytes
 public import Model
 internal import Records
 
-/// A comparison with another replica that determines whether a log's offset gaps come from compaction or from lost
-/// segments (docs/design/storage.md). If compaction cannot have caused a gap, the gap is a lost segment.
+/// Determines whether the offset gaps in the local log come from compaction or from lost segments, by comparing the log
+/// with another replica (docs/design/storage.md).
 ///
-/// Replicas compact independently, so a record that only the other replica has does not prove a loss. The comparison
-/// therefore collects the records that the other replica has in the gaps (`LatestValues`), and then reads the rest of
-/// that replica's log. If no later record with the same key replaces a collected record, compaction cannot have removed
-/// the collected record, so the local log has lost it.
+/// The other replica may have a record at an offset where the local log has a gap. That alone does not prove a loss,
+/// because replicas compact independently. The comparison therefore searches the other replica's log for a later record
+/// with the same key:
+///
+/// - If a later record exists, compaction may have removed the earlier record from the local log.
+/// - Otherwise, the local log has lost the record.
 public struct GapComparison: Sendable {
     /// The maximum number of record keys that the comparison keeps in memory. The comparison does not examine the keys
     /// that exceed this limit.
@@ -17,9 +19,11 @@ public struct GapComparison: Sendable {
     private let gaps: [Range<Offset>]
     private let isCompacted: Bool
     private let committedEnd: Offset
-    /// The records that the local log may have lost: the other replica has them, but the local log has a gap at their
-    /// offsets. A record is removed from `missing` when a later record with the same key is found, because compaction
-    /// then explains its absence.
+    /// The records that the local log may have lost. The other replica has these records, but the local log has gaps at
+    /// their offsets.
+    ///
+    /// If the comparison finds a newer record with the same key, compaction may have removed the older record. The
+    /// older record then no longer counts as missing.
     private var missing = LatestValues()
     /// The offset up to which the other replica's batches have been processed.
     private var position = Offset.zero

@@ -7,9 +7,9 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // `@usableFromInline` prevents a compiler warning that the `public import` of `RecordHeader` does not need to be
-    // public. The import must stay public, because a `package import` would stop the compiler from specializing this
-    // module's generic code (docs/design/streams.md).
+    // This file needs a `public import` for `RecordHeader`. With a `package import`, the compiler would not specialize
+    // this module's generic code (docs/design/streams.md). This property is `@usableFromInline` because the compiler
+    // would otherwise warn that the import is needlessly public.
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

@@ -4,7 +4,8 @@ internal import Metadata
 internal import Model
 internal import ToolKit
 
-/// The `confirm-recovery` subcommand, which lets the brokers delete records again after a quorum recovery
+/// The `confirm-recovery` subcommand. After a lost controller quorum has been recovered, the metadata may be outdated,
+/// so the brokers suspend retention and compaction. This subcommand lets the brokers delete records again
 /// (docs/design/quorum.md).
 extension MetadataQuorumCommand {
     static func confirmRecovery(

@@ -34,8 +34,8 @@ struct MirrorOperation {
         // failover removes are no longer available.
         let isFailover = action == .stop || action == .switchOver
         let before = isFailover ? try await describe()?.mirrors.first : nil
-        // A planned failover makes the source cluster's topics read-only. Print a preview first, so that the user has
-        // the commands that make these topics writable again.
+        // A planned failover makes the source cluster's topics read-only. Perform a dry run first and print its output.
+        // That output includes the commands with which the user can make the topics writable again.
         if action == .switchOver {
             var preview = command
             preview.isDryRun = true
@@ -158,10 +158,11 @@ struct MirrorOperation {
         return reportFailures(of: topics)
     }
 
-    /// Cancels an unfinished planned failover (`--switch`). The topics that have not failed over yet return to normal
-    /// mirroring, and the brokers make these topics writable again in the source cluster.
+    /// Cancels a planned failover (`--switch`) that has failed or timed out. The topics that have not failed over yet
+    /// return to normal mirroring, and become writable again in the source cluster.
     ///
-    /// - Returns: The error to show to the user, or nil if there was nothing to cancel.
+    /// - Returns: An error that reports the unfinished failover, even if the cancellation has succeeded. Nil if there
+    ///   was nothing to cancel.
     private func cancelSwitch(of names: [Identifier]) async -> ToolFailure? {
         do {
             let mirror = try await describe()?.mirrors.first
@@ -184,9 +185,10 @@ struct MirrorOperation {
         }
     }
 
-    /// Waits up to `quietPeriod` until the mirror copies the `resumed` topics from the source cluster again, or until
-    /// the mirroring of a topic has failed again. Returns the current state of these topics. After a timeout, prints a
-    /// warning for each topic that is not being copied yet.
+    /// Waits until the mirror is copying the `resumed` topics from the source cluster again, and returns their state.
+    ///
+    /// The wait ends early if the mirroring of a topic fails. It times out after `quietPeriod`, and the method then
+    /// prints a warning for each topic that is not being copied yet.
     private func waitForSource(of resumed: [Topic]) async throws(ToolFailure) -> [Topic] {
         let (start, names) = (await admin.wallTime(), Set(resumed.map(\.name)))
         while true {
@@ -216,7 +218,7 @@ struct MirrorOperation {
         return failed.isEmpty ? ExitCode.success : ExitCode.failure
     }
 
-    /// Describes the mirror. Returns nil if the responding broker does not know the mirror.
+    /// Describes the mirror. Returns nil if the mirror is not in the responding broker's metadata.
     private func describe() async throws(ToolFailure) -> ClusterMirrorResult? {
         do {
             return try await admin.execute(ClusterMirrorCommand(mirrorName: name))
@@ -227,8 +229,10 @@ struct MirrorOperation {
         }
     }
 
-    /// Waits until each topic that the command has selected is in a mirror phase for which `isFinal` returns true. Then
-    /// waits until all live brokers have applied that change to their metadata. Returns the selected topics.
+    /// Waits until a mirror command has taken effect, and returns the topics that the command applies to.
+    ///
+    /// The method first waits until `isFinal` returns true for the mirroring phase of each topic. It then waits until
+    /// all live brokers have these phases in their metadata.
     private func wait(
         for result: ClusterMirrorResult, until isFinal: (MirrorPhase) -> Bool = { _ in true }
     )

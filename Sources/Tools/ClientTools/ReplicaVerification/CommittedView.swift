@@ -3,9 +3,10 @@ internal import Model
 internal import Records
 
 /// The state that a `read_committed` consumer builds from one replica of a compacted log: the latest value of each key,
-/// and the transactions that have not ended.
+/// and the open transactions.
 ///
-/// Replicas compact independently, so they may have different records. Their views must be equal nevertheless.
+/// Replicas compact independently, so their logs may contain different records. This state, however, must be the same
+/// for all replicas.
 struct CommittedView {
     /// A record that a `read_committed` consumer would see on one replica, but not on another replica.
     struct Mismatch: Hashable {
@@ -52,8 +53,8 @@ struct CommittedView {
         }
     }
 
-    /// Returns what a `read_committed` consumer would see on this replica, but not on the replica `other`. Each result
-    /// is either the latest record of a key or an open transaction.
+    /// Returns the committed records and open transactions that this replica has and the replica `other` lacks. Only
+    /// the latest record of each key is compared.
     func mismatches(with other: CommittedView) -> [Mismatch] {
         let offsets = values.offsets(missingFrom: other.values)
         let transactions = openTransactions.filter { other.openTransactions[$0] != $1 }

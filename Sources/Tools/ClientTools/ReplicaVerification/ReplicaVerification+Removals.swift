@@ -53,8 +53,8 @@ extension ReplicaVerification {
         return nil
     }
 
-    /// Compares the latest committed value of each key in the hash range `hashes` between the first replica and each
-    /// other replica. Returns nil if a replica has too many keys in that range to fit in memory.
+    /// Compares the latest committed value of each key across the replicas, using the first replica as the reference.
+    /// Only the keys whose hash is in `hashes` are compared. Returns nil if these keys do not fit in memory.
     private func viewDifferences(_ plan: PartitionTarget, _ hashes: ClosedRange<UInt64>)
         async throws(ReadFailure) -> Set<ViewDifference>?
     {

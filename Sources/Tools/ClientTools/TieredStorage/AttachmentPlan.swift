@@ -60,9 +60,11 @@ struct AttachmentPlan {
 }
 
 extension Bucket {
-    /// Reads the leader epochs and the producer state of each partition's last remote segment, and returns one message
-    /// for each partition in which that data is damaged. If the topic were recreated from the bucket, such a partition
-    /// would never get a leader. This method downloads no records.
+    /// Checks the leader epochs and the producer state in the last remote segment of each partition, without
+    /// downloading records. Returns one message for each damaged segment.
+    ///
+    /// A partition that is recreated from the bucket needs this data to continue its log. If the data is damaged, the
+    /// partition never gets a leader.
     func findDamageInLastSegments(of topic: StoredTopic) async throws(ToolFailure) -> [String] {
         var damage: [String] = []
         for (_, segments) in topic.partitions(where: { !$0.listed.isDeleted }) {

@@ -6,25 +6,26 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// The step of `martlet tiered-storage take-over` that makes this cluster ignore the segments that the bucket's former
-/// owner has uploaded (docs/design/tiered-storage.md).
+/// Makes this cluster ignore the remote segments of another cluster that previously owned the bucket. This is a step of
+/// `martlet tiered-storage take-over` (docs/design/tiered-storage.md).
 ///
-/// A restarted leader may find segments in the bucket that the remote log metadata does not list. The leader normally
-/// assumes that it has uploaded these segments itself. After a takeover, that assumption is unsafe: both clusters may
-/// have appended to the same topic, so the former owner's segments can have different records at the same offsets and
-/// leader epochs.
+/// After a restart, a leader may find segments in the bucket that the remote log metadata does not list. The leader
+/// normally adopts these segments as its own uploads. After a takeover, however, they may come from the other cluster,
+/// and may hold different records at the same offsets and leader epochs.
 struct ForeignSegments {
     let bucket: Bucket
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Makes this cluster ignore remote segments that the bucket's previous owner has uploaded, by marking them as
-    /// `foreign` in the remote log metadata. Call this method only after the previous owner can no longer write to the
-    /// bucket.
+    /// Marks segments from the bucket's previous owner as `foreign` in the remote log metadata, so that this cluster
+    /// ignores them. Without the mark, a partition leader could mistake such a segment for its own upload.
     ///
-    /// A segment is marked if the remote log metadata does not list it, and it could overlap the partition leader's
-    /// local log. Without the mark, the leader could assume that the segment is a copy of the leader's own records.
+    /// This method marks each segment that meets both conditions:
+    /// - The segment is not in the remote log metadata yet.
+    /// - The segment's offsets could overlap the leader's local log.
+    ///
+    /// Call this method only after the previous owner can no longer write to the bucket.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
         guard topics.contains(where: { $0.name == RemoteLogMetadataTopic.name }) else { return }
@@ -64,10 +65,12 @@ struct ForeignSegments {
                     + "\(partition), whose leader did not respond: \(error.description) Run martlet explain topic "
                     + "\(topic.name), and run the command again when the partition is available.")
         }
-        // `unknown` holds the segments that are in the bucket but not in this cluster's remote log metadata. Select the
-        // segments that could overlap the local log, because this cluster could later mistake them for its own uploads.
-        // A segment cannot overlap the local log if its last offset or its last leader epoch precedes the start of the
-        // local log.
+        // Find the remote segments of another cluster that could conflict with this cluster's local log. This cluster
+        // could otherwise mistake them for its own uploads later.
+        //
+        // `unknown` holds the bucket's segments that are missing from this cluster's remote log metadata. Such a
+        // segment can conflict if both its last offset and its last leader epoch are at or after the start of the local
+        // log.
         let foreign = unknown.filter {
             $0.endOffset >= localStart.offset && $0.lastEpoch >= localStart.leaderEpoch
                 && boundary?.excludes($0, of: number, localStart: localStart.offset) != true

@@ -15,7 +15,7 @@ struct IndexRepair {
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolContext
-    /// The contents of `__remote_log_metadata`, which must have been read after the bucket was listed.
+    /// The contents of `__remote_log_metadata`. The caller must list the bucket first, and read this topic afterwards.
     let catalog: RemoteLogCatalog
     let isDryRun: Bool
 
@@ -30,15 +30,16 @@ struct IndexRepair {
         return inventory.segments.filter { !indexed.contains($0.name.segmentID) }
     }
 
-    /// Selects the segments that the repair adds to the remote log metadata. Two kinds of segment are selected:
+    /// Selects the segments that the repair adds to the remote log metadata.
     ///
-    /// - A segment that overlaps one of the `gaps` and is not marked as deleted. The repair needs no segments outside
-    ///   the gaps, because those offsets are in the leader's local log or below the log start offset.
-    /// - A segment that is marked as deleted in the bucket and overlaps no gap. Once the metadata lists this segment,
-    ///   the brokers finish deleting it.
+    /// - A normal segment is selected if it overlaps one of the `gaps`, because the segment then supplies missing
+    ///   offsets.
+    /// - A segment that is marked as deleted in the bucket is selected only if it lies outside all gaps. Adding this
+    ///   segment to the metadata lets the brokers finish its deletion.
     ///
     /// - Parameter unindexed: The segments that are in the bucket but not in the metadata.
-    /// - Parameter gaps: The offset ranges that the metadata lacks.
+    /// - Parameter gaps: The offset ranges that the metadata lacks. They exclude the leader's local log and the offsets
+    ///   below the log start offset.
     static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
         -> [StoredTopic.Segment]
     {

@@ -8,8 +8,8 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// The operations with which a tool reads and changes which cluster owns a key prefix in the tiered storage bucket
-/// (docs/design/tiered-storage.md).
+/// Reads and changes the owner of a key prefix in the tiered storage bucket. The owner is the only cluster that may
+/// write and delete objects under the prefix (docs/design/tiered-storage.md).
 struct PrefixOwnership {
     /// How long the tool waits after it has taken over the bucket, before it checks that the takeover is still in
     /// effect. The bucket's former owner may have a write in flight that undoes the takeover, and the wait lets that
@@ -24,8 +24,7 @@ struct PrefixOwnership {
 
     private var url: String { bucket.manager.store.url }
 
-    /// Reads the object that names the cluster that owns the key prefix. Returns nil if no cluster has claimed the
-    /// prefix.
+    /// Reads from the bucket which cluster owns the key prefix. Returns nil if no cluster has claimed the prefix.
     func readOwner() async throws(ToolFailure) -> BucketOwner? {
         do {
             let content = try await bucket.request {
@@ -86,12 +85,13 @@ struct PrefixOwnership {
         var owner = BucketOwner(
             clusterID: try await requireSuccess(await admin.describeCluster()).clusterID)
         owner.token = token
-        // An object in the bucket names the cluster that owns the key prefix. The brokers recognize their own cluster
-        // by comparing the random token in that object with the tokens in the cluster config. Add the new token to the
-        // config first, so that the brokers already know the token when they read the object.
+        // Add `token` to the cluster config first, and only then write it to the bucket. The token is a random value
+        // that proves ownership: a cluster owns the bucket if its config lists the token that is stored in the bucket.
+        // With the opposite order, a broker could find an unlisted token and conclude that another cluster is the
+        // owner.
         try await change(.append(BucketOwner.tokensConfigName, token))
-        // The cluster that owned the key prefix until now may be renewing its ownership at this moment. Its write can
-        // arrive late and overwrite this cluster's ownership record. If that happens, repeat the takeover.
+        // Write the object that names this cluster as the owner. The former owner may be renewing its ownership at the
+        // same moment, and can overwrite the object. If that happens, try again.
         for attempt in 1...Self.attemptsMax {
             try await write(owner)
             try await foreignSegments.record()

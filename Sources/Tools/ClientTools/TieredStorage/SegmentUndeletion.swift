@@ -9,8 +9,8 @@ internal import Synchronization
 internal import TieredBucket
 internal import ToolKit
 
-/// Recovers deleted remote segments that are still in their grace period, by copying their objects to the keys of a new
-/// topic (docs/design/tiered-storage.md).
+/// Recovers deleted remote segments by copying them to a new topic. Recovery is possible because the objects of a
+/// deleted segment stay in the bucket for a grace period (docs/design/tiered-storage.md).
 struct SegmentUndeletion {
     /// The content for an upload that copies an object within the bucket. The content is downloaded piece by piece from
     /// the original object while the upload runs.

@@ -125,16 +125,15 @@ package enum TieredStorageCommand: Tool {
             return inventory
         }
 
-        /// Reads the manifests of `segments` from the bucket, and returns the segments of the topics that the user has
-        /// selected.
+        /// Returns the topics that the user has selected, each with its remote segments. Reads the segments' manifests
+        /// from the bucket.
         ///
-        /// Two segments conflict if they have different records at the same offset and leader epoch. This method drops
-        /// conflicting segments from the result, except for the segments that `catalog` lists.
+        /// Two segments conflict if they have different records at the same offset and leader epoch. A conflicting
+        /// segment stays in the result only if the cluster's remote log metadata already lists that segment.
         ///
-        /// - Parameters:
-        ///   - areDeleted: If true, only the segments that are marked as deleted are checked for conflicts. If false,
-        ///     only the unmarked segments are checked.
-        ///   - catalog: The cluster's remote log metadata.
+        /// - Parameter areDeleted: Selects the segments to check for conflicts. Pass true for the segments that are
+        ///   marked as deleted, and false for all other segments.
+        /// - Parameter catalog: The cluster's remote log metadata.
         private func readSelectedTopics(
             of segments: [ListedSegment], areDeleted: Bool = false,
             catalog: RemoteLogCatalog = RemoteLogCatalog()
@@ -173,8 +172,8 @@ package enum TieredStorageCommand: Tool {
             )
         }
 
-        /// Rebuilds missing entries of `__remote_log_metadata` from the bucket. Returns true if, after the repair, that
-        /// topic has entries for all offsets that the selected topics keep in remote storage.
+        /// Rebuilds missing entries of the remote log metadata (`__remote_log_metadata`) from the bucket. Returns true
+        /// if the metadata then covers all remote offsets of the selected topics.
         func repair() async throws(ToolFailure) -> Bool {
             let inventory = try await listBucket()
             let existing = try await requireSuccess(await admin.listTopics())

@@ -17,8 +17,9 @@ struct TopicAttachment {
     private static let epochGap: Int32 = 100_000
     private static let indexingTimeout = Duration.minutes(10)
     private static let pollInterval = Duration.milliseconds(200)
-    /// The configs of a topic that is recreated from the bucket. The bucket does not store the original configs, so
-    /// retention is unlimited.
+    /// The configs of a topic that is recreated from the tiered storage bucket. The topic's original retention is
+    /// unknown, because the bucket stores no configs. The new topic therefore gets unlimited retention, which keeps all
+    /// recovered records.
     private static let configs = [
         ConfigSetting("remote.storage.enable", "true"), ConfigSetting("cleanup.policy", "delete"),
         ConfigSetting("retention.ms", "-1"), ConfigSetting("retention.bytes", "-1"),
@@ -66,8 +67,8 @@ struct TopicAttachment {
 
     /// Creates the topic.
     ///
-    /// - Parameter partitionCount: The minimum number of partitions. The bucket does not show the partitions that have
-    ///   no segment.
+    /// - Parameter partitionCount: The minimum number of partitions. The original topic may have had more partitions
+    ///   than the bucket shows, because a partition appears in the bucket only after it has uploaded a segment.
     func create(partitionCount: Int32, replicationFactor: Int16, using admin: Admin)
         async throws(ToolFailure)
     {

@@ -5,13 +5,12 @@ internal import Ports
 internal import Settings
 internal import ToolKit
 
-/// A startup check for a container that is configured for ZooKeeper, and that Martlet runs as a single-node KRaft
-/// cluster instead. The check verifies that no second broker was meant to join the same cluster
+/// A startup check that rejects a ZooKeeper-based configuration with several brokers
 /// (docs/design/tools-and-console.md).
 ///
-/// A container cannot see the other services of its compose file. However, brokers that would form one Kafka cluster
-/// share a ZooKeeper ensemble. The first broker creates a znode there, and every other broker finds the znode and
-/// exits.
+/// If a container is configured for ZooKeeper, Martlet runs it as a single-node KRaft cluster. Several such containers
+/// would thus form separate clusters by mistake. The check detects this case through the ZooKeeper ensemble that the
+/// containers share: the first broker creates a znode, and every other broker finds the znode and exits.
 struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
     /// How long to wait for a ZooKeeper on another host that exists but does not respond yet.
     static let startupTimeout = Duration.seconds(20)

@@ -7,8 +7,8 @@ internal import Platform
 internal import Ports
 internal import TextFormats
 
-/// The collector of the data that only the production checklist of `martlet doctor` needs: the brokers' configs and the
-/// status of the backup.
+/// Fetches the brokers' configs and the status of the backup. `martlet doctor` needs this data only to check whether
+/// the cluster is ready for production.
 struct ProductionInspector: Sendable {
     /// The timeout of a request for a broker's configs, and of the request for the status of the backup.
     private static let responseTimeout = Duration.seconds(5)
@@ -16,8 +16,8 @@ struct ProductionInspector: Sendable {
     let client: ClientConfiguration
     let runtime: ClientRuntime
 
-    /// Requests the configs of the reachable brokers in `snapshot`, and then the status of the backup that these
-    /// configs refer to.
+    /// Requests the configs of the reachable brokers in `snapshot`. If the configs contain the URL of a backup, also
+    /// requests the status of that backup.
     func inspect(_ snapshot: ClusterSnapshot, until deadline: Instant) async
         -> ProductionChecklistData
     {

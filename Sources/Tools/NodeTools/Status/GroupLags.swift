@@ -30,8 +30,8 @@ struct GroupLags: Sendable {
     var groups: [Group] = []
     /// The errors that occurred when the tool requested the groups and their committed offsets.
     var failures: [String] = []
-    /// The reasons other than request errors why groups may be missing from the result: a limit was reached, or a
-    /// broker was unreachable.
+    /// The reasons why the tool has skipped groups: a limit was reached, or a broker was unreachable. Failed requests
+    /// are listed separately, in `failures`.
     var omissions: [String] = []
 
     /// All reasons why groups may be missing from the result.

@@ -91,7 +91,8 @@ package enum StatusCommand: Tool {
         guard let node = snapshot.unfencedBrokers.first(where: { reach[$0.id] == .reachable })
         else { return nil }
         let result = await probe.request(to: node.address) { admin throws(ClientError) in
-            // A broker returns the balancer's stored requests only if DescribeConfigs names their keys.
+            // The lists of brokers to drain and to decommission are stored as broker configs. DescribeConfigs returns
+            // these configs only if they are requested by name.
             try await admin.describeConfigs(
                 [ConfigResource(.broker, Identifier(node: node.id))],
                 keys: [BalancerRequests.Key.drain, BalancerRequests.Key.decommission])

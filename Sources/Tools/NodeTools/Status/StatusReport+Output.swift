@@ -27,8 +27,8 @@ extension StatusReport {
             + (rest > 0 ? ["... and \(rest) more (see martlet doctor)"] : [])
     }
 
-    /// The informational findings about records that a broker has removed from a log and has set aside on disk. The
-    /// list is empty if every removal is known to be harmless, for example because the records were repaired.
+    /// The informational findings about records that brokers have removed from their logs and saved separately on disk.
+    /// The findings are included only if at least one of these removals may have lost data.
     private var setAsideNotes: [HealthFinding] {
         let summaries = observed.observedNodes.flatMap(\.setAside)
         return summaries.allSatisfy { $0.impact == "no-loss" }

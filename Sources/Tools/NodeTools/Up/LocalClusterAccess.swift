@@ -32,8 +32,8 @@ struct LocalClusterAccess: Sendable {
     /// Derives the security settings that a client needs, and writes them to `client.properties` in the cluster's
     /// directory.
     ///
-    /// The file is not written if the credentials come from the user's `--override` flags. The exception is a test
-    /// fixture (`--fixture`): its directory is temporary, so it gets the file in that case too.
+    /// The file is normally not written if the user has supplied the credentials with `--override`. The exception is a
+    /// test cluster (`--fixture`), whose directory is temporary.
     init(_ plan: LocalClusterLayout, overrides: [String], on host: ToolContext) throws(ToolFailure)
     {
         var nodeProperties = try host.properties(ofFile: plan.nodes[0].configuration)

@@ -228,8 +228,8 @@ struct LocalClusterSupervisor {
         }
     }
 
-    /// Kills, starts, freezes or resumes a node, as another `martlet up` command has requested. The request file is
-    /// kept until the node is in the requested state.
+    /// Kills, starts, freezes or resumes a node. A command such as `martlet up --kill` requests the action by creating
+    /// a file. This method deletes that file only when the node has reached the requested state.
     private mutating func perform(
         _ request: NodeControlRequest, on node: LocalClusterLayout.Node
     ) async throws(ToolFailure) {
@@ -276,8 +276,8 @@ struct LocalClusterSupervisor {
         stop()
     }
 
-    /// Shuts the nodes down gracefully. A second call kills them. A test fixture's nodes are killed at once, because
-    /// their data is deleted.
+    /// Shuts the nodes down gracefully. A second call kills the nodes. In a temporary test cluster (`--fixture`), the
+    /// first call already kills the nodes, because their data will be deleted anyway.
     private mutating func stop() {
         guard !isStopping else { return signalAll { process throws(Errno) in try process.kill() } }
         isStopping = true

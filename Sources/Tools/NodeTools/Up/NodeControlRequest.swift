@@ -88,7 +88,8 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
         }
     }
 
-    /// Returns the error for a request that timed out, with the command that restarts the cluster.
+    /// Returns the error message for a request that no `martlet up` process has completed in time. The message
+    /// includes the command that starts the cluster again.
     private static func noSupervisorMessage(_ directory: String, on host: ToolContext) -> String {
         var start = "martlet up --dir \(quoted(directory))"
         if let plan = LocalClusterLayout.stored(in: directory, on: host) {

@@ -63,8 +63,8 @@ package enum DumpLogSegments: Tool {
         return code
     }
 
-    /// Returns a warning if `path` is a segment of a node that has not stopped cleanly. The newest records of such a
-    /// node can be only in its journal.
+    /// Returns a warning if `path` is a segment of a node that has not stopped cleanly. Such a segment may lack the
+    /// newest records, which are then only in the node's write-ahead journal.
     private static func journalWarnings(for path: String, _ host: ToolContext) throws(FileError)
         -> [String]
     {

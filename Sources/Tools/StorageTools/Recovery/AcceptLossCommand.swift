@@ -46,8 +46,8 @@ struct AcceptLossCommand {
                     + "transactions whose markers they may contain. It cannot be undone. Nothing was changed. If no "
                     + "other replica and no backup has the records, add --yes.")
         }
-        // Require a clean shutdown, because after a crash only the broker itself can recover the other files of the log
-        // directory.
+        // Require that the node was shut down cleanly. After a crash, the whole log directory needs recovery, which
+        // only the broker can perform.
         guard host.fileSystem.exists("\(directory.path)/\(CleanShutdownFile.name)") else {
             throw .failed(
                 "The node was not shut down cleanly. Start it, stop it with SIGTERM, and run this command again. "

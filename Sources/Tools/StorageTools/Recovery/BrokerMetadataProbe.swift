@@ -9,9 +9,11 @@ internal import ToolKit
 internal import Wire
 internal import WireMessages
 
-/// A probe that determines how much metadata the running brokers have applied. The probe runs before a quorum recovery.
+/// Queries how far each running broker has applied the metadata log. The probe runs before a lost controller quorum is
+/// recovered.
 ///
-/// A broker responds to DescribeCluster from its local metadata, so the probe needs no controller.
+/// The probe works without a controller, because it sends DescribeCluster requests, which a broker serves from its
+/// local metadata.
 struct BrokerMetadataProbe {
     /// The time for which the probe waits for the response of a broker.
     private static let timeout = Duration.seconds(3)

@@ -5,8 +5,11 @@ internal import ToolKit
 
 /// The operating system user that runs a node.
 enum NodeUser {
-    /// The paths in a node's directory whose owner is the node's user, with the most reliable path first. A node
-    /// creates the first three paths when it runs or stops. A newly formatted directory has only the last path.
+    /// The paths that reveal which user runs a node, relative to the node's directory. The owner of the first existing
+    /// path is taken as that user.
+    ///
+    /// A node creates the first three paths itself, so they are the most reliable. The last path is the fallback for a
+    /// newly formatted directory.
     private static let ownedPaths = [
         KafkaGuard.name, CleanShutdownFile.name,
         PathName.join(SnapshotStore.directoryName, SnapshotStore.quorumStateName),

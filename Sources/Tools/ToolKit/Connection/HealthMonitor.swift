@@ -10,8 +10,9 @@ package actor HealthMonitor {
     static let environmentSwitch = "MARTLET_HEALTH_CHECK"
     /// The interval between health checks.
     static let interval = Duration.milliseconds(750)
-    /// How long the monitor waits for a first response. This time is shorter than `ToolContext.bootstrapTimeout`, so
-    /// that the monitor reports the missing response before the tool fails.
+    /// How long the monitor waits for the first response from the cluster. The tool itself gives up after
+    /// `ToolContext.bootstrapTimeout`. The monitor's timeout is shorter, so that the monitor can report an unresponsive
+    /// cluster before the tool exits.
     private static let responseTimeout = Duration.seconds(7)
 
     /// Transitions: idle → checking → monitoring → stopped, and any state → stopped.

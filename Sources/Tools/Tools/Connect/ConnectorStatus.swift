@@ -128,8 +128,8 @@ struct ConnectorStatus {
             + errors + warnings
     }
 
-    /// The output lines of a change data capture connector that show, for each database table, the result of the
-    /// table's latest verification. The list is empty for other kinds of connectors.
+    /// The lines of output that show the latest verification result of each database table. The list is empty unless
+    /// this is a change data capture connector.
     private var tableLines: [String] {
         let tables: [JSONValue] = tasks.flatMap { $0["tables"]?.array ?? [] }
         let rows = tables.map { table -> [String] in

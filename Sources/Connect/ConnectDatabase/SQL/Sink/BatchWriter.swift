@@ -8,18 +8,19 @@ internal import SQLClient
 /// with later records of the batch. If the table accepts one of these records (the *control record*), the table works,
 /// and the rejected record can be skipped. Otherwise the writer stops at the rejected record.
 struct BatchWriter {
-    /// The first record that was neither written nor skipped, and the error that fails the task because of that record.
+    /// The point at which the writer has stopped. `index` identifies the first record that could be neither written nor
+    /// skipped, and `error` is the reason.
     typealias Stop = (index: Int, error: ConnectError)
 
     private let records: [SinkRecord]
     private let writer: TableWriter
     private let reporter: (any ErrantRecordReporter)?
-    /// For each table and statement kind, the index in `records` of the last record that passed a trial write. A trial
-    /// write is always rolled back.
+    /// For each table and statement kind, the index in `records` at which the next search for a writable record may
+    /// start.
     ///
-    /// A table can reject a record because the table itself is broken. To rule this out, the writer tries the later
-    /// records until the table accepts a record. If the table rejects another record, the trial writes start no earlier
-    /// than this index, so that the failed trials are not repeated.
+    /// If a table rejects a record, either the record or the table is at fault. To test the table, the writer tries
+    /// later records until the table accepts a record, and rolls these writes back. The writer stores the accepted
+    /// record's index here, so that the next search does not repeat the failed writes.
     private var controlIndexes: [TableWriter.Target: Int] = [:]
 
     init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
@@ -66,9 +67,9 @@ struct BatchWriter {
                     index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
                 )
             }
-            // The table accepts a later record, as `hasControlRecord` has just tested with a write that it rolled back.
-            // That suggests that the rejected record is invalid. But someone may also have repaired the table since the
-            // rejection, so try the rejected record once more before skipping it.
+            // The table has just accepted a test write of a later record, so the table works now. However, the table
+            // may have been broken when it rejected this record, and may have been repaired since. Retry this record
+            // once before skipping it.
             guard let repeated = try rejection(of: index..<index + 1) else { return nil }
             cause = repeated
             try checkMayBelongToRecord(cause, at: index)

@@ -1,8 +1,10 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The column types that Debezium's JDBC sink creates, where they differ from the types of Confluent's sink.
-/// docs/connectors/sql.md lists the types of Debezium's sink that are not reproduced.
+/// Chooses the SQL types of new columns in the same way as Debezium's JDBC sink. This type covers only the cases in
+/// which Debezium's sink and Confluent's JDBC sink choose different SQL types.
+///
+/// A few of Debezium's choices are not implemented. docs/connectors/sql.md lists them.
 enum DebeziumColumnTypes {
     typealias ColumnType = (sql: String, kind: SQLColumn.Kind)
 

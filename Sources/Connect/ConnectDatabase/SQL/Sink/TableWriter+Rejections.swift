@@ -21,9 +21,10 @@ extension TableWriter {
         return Target(table: settings.table(for: RecordShape(change)), action: change.action)
     }
 
-    /// Returns the row change that a record describes, and the record's fields. Returns nil if the sink ignores the
-    /// record, or if the record is invalid for every table. This method discards the error for an invalid record,
-    /// because the sink gets the same error when it writes the record.
+    /// Parses a record into a row change and a list of fields. Returns nil if the sink ignores the record, or if the
+    /// record cannot be parsed.
+    ///
+    /// It is safe to discard a parsing error here, because the same error occurs again when the sink writes the record.
     private func validChange(for record: SinkRecord) -> (RowChange, [SinkField])? {
         do {
             guard let change = try reader.change(for: record) else { return nil }

@@ -15,13 +15,12 @@ enum SchemaCompatibility: String, CaseIterable {
     func project(_ data: SchemaAndValue, to target: Schema?) -> SchemaAndValue? {
         guard self != .never, let source = data.schema, let target, source.name == target.name
         else { return nil }
-        // FORWARD allows only conversions to an older schema, and the other modes allow only conversions to a newer
-        // schema. The direction of a conversion is determined as follows:
+        // Decide whether the conversion may drop the fields that `target` lacks. FORWARD allows conversions only to an
+        // older schema. BACKWARD and FULL allow conversions only to a newer schema.
         //
-        // - If the schemas have different version numbers, the lower number is the older schema. A conversion in the
-        //   allowed direction can drop fields.
-        // - Without such numbers, a schema that lacks a field is assumed to be the older schema. So only FORWARD can
-        //   drop fields.
+        // - If the schemas have different version numbers, use these numbers to check the direction. A conversion in
+        //   the allowed direction may drop fields.
+        // - Otherwise, assume that `target` is the older schema if it lacks a field. So only FORWARD may drop fields.
         var dropsFields = self == .forward
         if let version = source.version, let targetVersion = target.version,
             version != targetVersion
@@ -47,7 +46,8 @@ enum SchemaCompatibility: String, CaseIterable {
             return project(value, from: source, to: target, dropsFields: dropsFields)
         }
         guard source != target else { return value }
-        // The name and the parameters of a primitive schema give the value its meaning, such as the unit of a time.
+        // Convert a primitive value only if both schemas have the same name and parameters. These attributes define the
+        // logical type, such as the unit of a time, so a difference could change the meaning of the value.
         guard
             !source.kind.isPrimitive
                 || (source.name == target.name && source.parameters == target.parameters)

@@ -150,13 +150,13 @@ struct ObjectLayout {
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
     }
 
-    /// Returns the key of a small S3 object that identifies the last record of `partition` that the sink has written,
-    /// or has possibly written, to the bucket. The sink uses this object to detect that Kafka has reused offsets, for
-    /// example after the topic was recreated. In that case, the partition has a different record at the same offset
-    /// (see `PartitionGeneration`).
+    /// Returns the key of the small S3 object that stores the `PartitionGeneration` state of `partition`.
     ///
-    /// The key does not contain the connector's name, so that a connector that replaces this connector finds the same
-    /// object.
+    /// The state identifies the last record that the sink may have uploaded. If Kafka later has a different record at
+    /// the same offset, the partition has reused its offsets, for example because the topic was recreated.
+    ///
+    /// The key does not contain the connector's name, so that a replacement connector with another name finds the same
+    /// state.
     func generationKey(of partition: SinkPartition) -> String {
         root
             + ["_rotations", "_latest", partition.description].joined(separator: directoryDelimiter)

@@ -10,8 +10,9 @@ internal import ObjectStore
 /// Otherwise the offsets have been reused. The sink then increments the *generation* number, which is part of the keys
 /// of new objects.
 struct PartitionGeneration {
-    /// The generation number, which is part of the keys of new S3 objects. The number starts at 1. It increases
-    /// whenever the Kafka partition reuses offsets for different records, for example after the topic was recreated.
+    /// A counter that the sink includes in the keys of new S3 objects, so that they do not overwrite older objects with
+    /// the same offsets. The counter starts at 1. It increases whenever the Kafka partition reuses offsets for
+    /// different records, for example after the topic was recreated.
     private(set) var number = 1
 
     private let key: String

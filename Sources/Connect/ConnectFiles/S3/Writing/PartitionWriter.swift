@@ -36,9 +36,11 @@ final class PartitionWriter {
         /// The schemas of the records in this batch, in the order of their first appearance. The sink writes separate
         /// S3 objects for each schema.
         var schemas: [Schema?] = []
-        /// The number of records in this batch that do not count towards `flush.size`, because the sink added them
-        /// before a new schema appeared (docs/design/connect.md). A return to an earlier schema resets the number to
-        /// zero.
+        /// The number of records to exclude when the sink checks whether this upload has reached `flush.size`
+        /// (docs/design/connect.md).
+        ///
+        /// A new schema restarts the count towards `flush.size`, and a return to an earlier schema undoes the restart.
+        /// For example, after records with the schemas A, A, B, this value is 2. After A, A, B, A, it is 0.
         var uncountedRecords = 0
         var isClosing = false
         /// The S3 objects whose upload is not complete, in creation order. `positions` maps the ID of each object to
@@ -51,12 +53,13 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Counts a record towards `flush.size`. `schema` is the schema with which the sink writes the record.
+        /// Counts a record towards `flush.size`, which is the number of records that triggers an upload. `schema` is
+        /// the schema with which the sink writes the record.
         ///
-        /// The count covers the records that the sink will upload together. A schema change adjusts the count:
-        /// - A new schema restarts the count, so that the S3 objects for that schema can reach `flush.size` records.
-        ///   After records with the schemas A, A, B, the count is 1.
-        /// - A return to an earlier schema undoes the restart. After A, A, B, A, the count is 4.
+        /// - A record with a new schema restarts the count, so that the S3 objects for that schema can reach
+        ///   `flush.size` records. After three records with the schemas A, A, B, the count is 1.
+        /// - If a record uses an earlier schema again, all records of the pending upload count. After four records with
+        ///   the schemas A, A, B, A, the count is 4.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -198,7 +201,8 @@ final class PartitionWriter {
             client: client)
     }
 
-    /// Returns a record converted to the batch's latest schema, or nil if the record keeps its own schema.
+    /// Converts `record` to the latest schema in `batch`. Returns nil if the record already has that schema or cannot
+    /// be converted.
     private func projected(_ record: EncodedRecord, toSchemaOf batch: OpenBatch)
         throws(ConnectError)
         -> EncodedRecord?
@@ -210,8 +214,8 @@ final class PartitionWriter {
         var result = record
         result.source.record.value = value
         do { result.value = try layout.encode(result.source.record) } catch {
-            // Encoding can fail for the value that was converted to the batch's latest schema, even though it succeeded
-            // for the original value. Return nil in that case, so that the record is written with its original schema.
+            // The value was converted to another schema (`target`), and the converted value cannot be encoded. Return
+            // nil, so that the caller writes the record with its original schema.
             guard error.kind == .data else { throw error }
             return nil
         }

@@ -77,9 +77,11 @@ struct RotationJournal {
             remedy: Self.remedy)
     }
 
-    /// Removes all journal entries from memory. The next call of `store` removes them from S3 too. The writer calls
-    /// this method when new records have offsets that the partition has used before, for example because the topic was
-    /// recreated.
+    /// Forgets the offset ranges of the partition's recent uploads. The next call of `store` removes these ranges from
+    /// the journal object in S3 too.
+    ///
+    /// The sink calls this method when the Kafka partition reuses offsets for new records, for example because the
+    /// topic was recreated.
     mutating func removeAll() { (entries, knownEndOffset) = ([], 0) }
 
     /// Writes a batch to the journal unless it is already there, and removes the entries that overlap or follow it.

@@ -10,8 +10,8 @@ final class JSONLayout {
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]
     let key: JSONLayout?
     let element: JSONLayout?
-    /// The last schema that `hasFields(of:)` has compared with `schema` and found to have the same fields. If the
-    /// method is called with that schema object again, it skips the comparison.
+    /// A cache for `hasFields(of:)`: the last argument that was found to match `schema`. If the method receives the
+    /// same object again, it skips the comparison of the fields.
     private var latestMatch: Schema?
 
     init(_ schema: Schema, envelope: [UInt8] = []) {

@@ -14,7 +14,8 @@ struct MonitoredBrokers: Sendable {
         /// The metadata lists the broker as running, but the console's request to the broker has failed, or a different
         /// server has answered at the broker's address.
         case unreachable
-        /// The console's request has timed out, which does not show that the broker has failed (docs/design/health.md).
+        /// The broker's state is unknown, because the console's request has timed out. A timeout alone does not prove
+        /// that the broker has failed (docs/design/health.md).
         case unverified
         case down
     }

@@ -39,7 +39,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
     /// The logs that the cluster lost when it returned to a snapshot, and the time of that loss.
     private var lostHistory: (logs: [TopicPartition: RestoredLog], end: Timestamp)?
 
-    /// The bank transfers that the last restore point must contain.
+    /// The acknowledged money transfers of the simulated bank application. The backup's final restore point must
+    /// contain all of these transfers.
     private var requiredTransfers: Set<String> = []
     private var hasRequestedAccounts = false
 
@@ -75,7 +76,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         _ name: Identifier, partitions: Int32, settings: [(String, String)] = [],
         then: @escaping () -> Void = {}
     ) {
-        // Use two replicas, so that a slow disk delays the transaction markers of only some partitions.
+        // Use only two replicas, so that a broker does not host every partition. One slow disk then delays a
+        // transaction's markers in some partitions, but not in the other partitions.
         admin.createTopic(
             name, partitionCount: partitions, replicationFactor: 2, settings: settings, then: then)
     }
@@ -172,9 +174,9 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
     private func observeStoreAndDelayRequests() {
         var written: Set<String> = []
         store.onChange = { [unowned self] key, _ in
-            // The backup must never change an object that it has written. End pointers, the small objects that name the
-            // newest restore point, are exempt, because the backup deletes each end pointer after it has written a
-            // newer end pointer.
+            // Check that the backup never changes or deletes an object that it has written. The only exception is an
+            // end pointer, which is a small object that names the newest restore point. The backup deletes the previous
+            // end pointer when it has written a new end pointer.
             if ObjectName(endPointerKey: key) == nil, !written.insert(key).inserted {
                 report("objectsAreImmutable: \(key) changed")
             }
@@ -242,8 +244,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         bank.acknowledged = acknowledged
         bank.start()
         // The nodes have just been reset to older disk snapshots, so their logs may have lost records that the backup
-        // has already copied. In some runs, pause the backup while new records reuse the lost offsets. The backup then
-        // has to detect the loss although the logs are no longer shorter than its copy.
+        // has already copied. In some runs, make this loss harder to detect: pause the backup while the logs grow
+        // again. The backup then cannot detect the loss merely by comparing end offsets.
         let (isPaused, isKilled) = (cluster.randomInt(0...3) > 0, cluster.randomInt(0...1) == 0)
         if isPaused { for backup in backups { backup.pause() } }
         healAndWait()
@@ -299,7 +301,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
             let fileSystem = SimulatedFileSystem(
                 node.disk, SimulatedProcess(host: "reader", time: cluster.time))
             node.kill()
-            // The newest records of a killed node are only in its journals.
+            // Replay the node's write-ahead journals before reading the logs. The node was killed, so its newest
+            // records may not be in the segment files yet.
             for directory in node.directories {
                 _ = try JournalRecovery(of: directory, among: node.directories, on: fileSystem)
             }

@@ -33,9 +33,10 @@ package final class BankApplication: @unchecked Sendable {
     /// The number of the first transactional producer. The producers are numbered consecutively, and are named
     /// `teller-<number>`.
     package var firstTeller = 0
-    /// If true, some transactions stay open for a long time. The backup and the mirror must choose an end offset for
-    /// each partition without splitting a transaction. This option tests the case in which a transaction stays open for
-    /// the whole time that they spend choosing these offsets.
+    /// If true, some transactions stay open for a long time.
+    ///
+    /// Backups and mirrors search for end offsets that do not split any transaction. This option tests the case in
+    /// which a transaction stays open during the whole search.
     package var hasLongTransfers = false
     /// If true, the exactly-once consumer (the auditor) pauses after each of its transactions. It also splits the
     /// records of each poll into two transactions, so that some committed consumer offsets point into the middle of a

@@ -68,9 +68,9 @@ struct ClusterObserver {
                 cluster.topics[topic]?.replicaCounts[index] = move.target.count
             }
         } catch .rejected(.clusterAuthorizationFailed, _) {
-            // The client is not authorized to list reassignments, so the replica count of a partition that is being
-            // reassigned stays too high. The wrong count cannot lead to a wrong change, because this client is not
-            // authorized to change a replication factor either.
+            // Ignore the error: this client is not authorized to list reassignments. A partition that is being
+            // reassigned may then appear to have too many replicas. The tool cannot act on that wrong count, because
+            // the client also lacks the permission to change a replication factor.
         } catch {
             throw ToolFailure(error)
         }

@@ -117,7 +117,8 @@ struct PlanValidator {
         }
     }
 
-    /// Returns the bit set of the authorized operations for each topic, and for the cluster under the key nil.
+    /// Returns the operations that this client is authorized to perform, as one bit set per topic. The entry with the
+    /// key nil holds the authorized operations on the cluster.
     private func authorizedOperations(onTopics topics: Set<Identifier>) async throws(ClientError)
         -> [Identifier?: Int32]
     {

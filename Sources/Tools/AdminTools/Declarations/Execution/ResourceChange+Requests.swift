@@ -64,8 +64,8 @@ extension ResourceChange {
             1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
         case .alterConfigs(_, let edits): edits.count
         case .createAcl, .deleteAcl: 1
-        // These changes must not be split into several batches, because the reassignments share the brokers'
-        // replication throttle. With an estimate of 0 records, any number of these changes fits into one batch.
+        // Return 0 so that the size limit never splits these changes into several groups. The changes must be executed
+        // together, because their partition reassignments share the brokers' replication throttle.
         case .removeThrottle, .changeReplicationFactor: 0
         case .addPartitions, .deleteTopic, .setPassword, .deleteCredentials, .alterQuotas: nil
         }

@@ -3,11 +3,11 @@ internal import ClientRuntime
 internal import Model
 internal import ToolKit
 
-/// The reassignment that changes replication factors under a throttle (KIP-73), and then removes the throttle.
+/// Changes replication factors with a throttled partition reassignment (KIP-73), and then removes the throttle.
 ///
-/// Before the tool sets any throttle rate, it stores the list of throttled brokers in the topics' configs
-/// (`ThrottleMark`). The tool removes that list only after it has removed the rates. If a run is interrupted at any
-/// point, the next run can therefore find and remove the throttle.
+/// An interrupted run must not leave a throttle that the next run cannot find. The tool therefore records the IDs of
+/// the affected brokers in the topics' configs (`ThrottleMark`) before it throttles these brokers. The tool removes the
+/// IDs only after it has removed the brokers' throttle rates.
 struct ThrottledReassignment {
     private static let rateKeys = [
         ReassignmentThrottler.leaderRate, ReassignmentThrottler.followerRate,

@@ -62,8 +62,8 @@ struct StrimziReader {
         guard candidates.count == 1 else {
             throw candidates[1].error("has the same name as the Secret at \(secret.location).")
         }
-        // Reject a Secret that is encrypted with SOPS. Its ciphertext is readable in Git, so it must never become a
-        // password.
+        // Reject a Secret that is encrypted with SOPS. The tool would otherwise use the ciphertext as the password, and
+        // anyone with access to the Git repository can read that ciphertext.
         guard !secret["sops"].isPresent else {
             throw secret["sops"].error("shows that the Secret is encrypted. Decrypt it first.")
         }

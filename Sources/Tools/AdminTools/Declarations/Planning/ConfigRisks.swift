@@ -15,10 +15,10 @@ enum ConfigRisks {
         "unclean.leader.election.enable": ("true", "lets an election discard committed records"),
     ]
 
-    /// Returns a description of each way in which the config edits can lose records. In each edit, the old value must
-    /// be the value that currently applies to the topic.
+    /// Returns a description of each way in which the config edits can lose records. The old value of each edit must be
+    /// the topic's current effective value.
     ///
-    /// If an edit removes a config, the broker's default applies. This method does not know that default, and therefore
+    /// If an edit removes a config, the broker's default applies. That default is not available here, so the method
     /// assumes that the default can discard records.
     static func risks(of edits: [ResourceChange.Edit<String>], effective: [String: String])
         -> [String]

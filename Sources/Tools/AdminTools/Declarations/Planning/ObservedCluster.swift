@@ -17,10 +17,10 @@ struct ObservedCluster: Sendable {
         /// The replication factor, or nil if the partitions have different numbers of replicas.
         var replicationFactor: Int? { Set(replicaCounts).count == 1 ? replicaCounts.first : nil }
 
-        /// The names of the configs that a planned failover has set to make this topic read-only. Such a failover moves
-        /// the topic's clients to another cluster. The list is empty if no failover has made the topic read-only.
-        ///
+        /// The names of the configs that keep this topic read-only because of a planned failover to another cluster.
         /// `martlet apply` never changes these configs.
+        ///
+        /// The list is empty if no failover has made the topic read-only.
         var fenceKeys: [String] {
             SwitchFence { effectiveConfigs[$0] } == nil ? [] : SwitchFence.configNames
         }
@@ -52,6 +52,7 @@ struct ObservedCluster: Sendable {
     var supportsCIDRAcls = false
     /// The brokers and their replicas. Nil unless a topic's replication factor differs from its declared value.
     var layout: ClusterLayout?
-    /// A description of each ACL, quota and credential in the cluster that a `KafkaUser` resource cannot express.
+    /// Descriptions of the cluster's ACLs, quotas and credentials that cannot be declared in a Strimzi `KafkaUser`
+    /// resource.
     var undeclarable: [String] = []
 }

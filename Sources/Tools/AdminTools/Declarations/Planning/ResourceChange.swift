@@ -15,8 +15,8 @@ enum ResourceChange: Equatable, Sendable {
     }
 
     case createTopic(DeclaredTopic)
-    /// Waits for the reassignment that an interrupted run has started, and then removes the replication throttle from
-    /// the topic and from `brokers`.
+    /// Cleans up after a run of `martlet apply` that was interrupted during a reassignment. Waits for the reassignment
+    /// to finish, and then removes the replication throttle from the topic and from `brokers`.
     case removeThrottle(Identifier, brokers: [BrokerID])
     case changeReplicationFactor(DeclaredTopic, from: Int, to: Int, moves: [PartitionMove])
     case alterConfigs(DeclaredTopic, [Edit<String>])
@@ -28,11 +28,13 @@ enum ResourceChange: Equatable, Sendable {
     case createAcl(AclBinding)
     case deleteAcl(AclBinding)
 
-    /// The rank of this change in the order of execution. Changes with lower values run first.
+    /// The position of this change in the order of execution. Changes with lower values run first.
     ///
-    /// Replicas are added before `min.insync.replicas` is raised, and are removed after that config is lowered.
-    /// Partitions are added after these steps, so that they get the new replication factor. A new ACL is created before
-    /// the ACL that it replaces is deleted. Users change last, because a new password or ACL can lock out this client.
+    /// - Replicas are added before `min.insync.replicas` is raised.
+    /// - Replicas are removed after `min.insync.replicas` is lowered.
+    /// - Partitions are added after the replication factor has changed, so that they get the new factor.
+    /// - Users are changed last, because a new password or ACL can lock out this client.
+    /// - New ACLs are created before old ACLs are deleted.
     var phase: Int {
         switch self {
         case .createTopic: 0
@@ -112,7 +114,8 @@ struct PruneScope: Equatable, Sendable {
     /// The name prefixes of the undeclared topics and users that may be deleted. The empty prefix matches every name.
     var topicPrefixes: [Identifier] = []
     var userPrefixes: [Identifier] = []
-    /// True to delete the undeclared configs, ACLs, quotas and passwords of declared topics and users.
+    /// True to prune the settings of the topics and users in the resource files. Their configs, ACLs, quotas and
+    /// passwords are then deleted unless the files declare them.
     var includesSettings = false
 
     /// Returns true if the topic may be deleted when it is not declared. Topics that start with an underscore are never

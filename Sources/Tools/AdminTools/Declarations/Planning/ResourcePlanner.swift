@@ -196,8 +196,8 @@ extension ResourcePlanner {
                     "Topic \(name) is protected from deletion. Declare the topic, or remove its "
                         + "config deletion.protection.enable.", at: nil)
             }
-            // Remove a leftover throttle before the topic is deleted, because only the topic's configs record which
-            // brokers an interrupted run has throttled.
+            // An interrupted run may have left a replication throttle on some brokers. Only the topic's configs list
+            // these brokers, so remove the throttle before the topic is deleted.
             if let brokers = ThrottleMark.brokers(in: topic.overrides) {
                 add(.removeThrottle(name, brokers: brokers))
             }

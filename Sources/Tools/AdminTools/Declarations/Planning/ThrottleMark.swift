@@ -20,8 +20,8 @@ enum ThrottleMark {
         (brokers.map(\.rawValue) + [Int32.max]).map { "\(prefix)\($0)" }.joined(separator: ",")
     }
 
-    /// Returns the brokers that `martlet apply` has throttled according to a topic's configs, or nil if the tool has
-    /// not throttled the topic.
+    /// Returns the brokers on which `martlet apply` has set a replication throttle for a topic. The broker IDs are read
+    /// from `overrides`, the topic's configs. Returns nil if the tool has not throttled the topic.
     static func brokers(in overrides: [String: String]) -> [BrokerID]? {
         let ids = (overrides[ReassignmentThrottler.leaders] ?? "").split(separator: ",")
             .filter { $0.hasPrefix(prefix) }.compactMap { Int32($0.dropFirst(prefix.count)) }
