@@ -105,6 +105,8 @@ class MinimalSystem:
               {key,value}.converter=org.apache.kafka.connect.json.JsonConverter > worker.properties
             printf '%s\\n' name=source connector.class=JdbcSource mode=bulk topic.prefix=shop. \\
               connection.url=jdbc:postgresql://localhost:1/shop > source.properties
+            # Empty the log before the worker starts. Otherwise, grep could match the output of the previous run.
+            : > worker.log
             martlet connect-standalone worker.properties source.properties > worker.log 2>&1 &
             timeout 60 sh -c 'until grep -qE "libpq|localhost.*refused" worker.log; do sleep 0.2; done' || true
             cat worker.log
