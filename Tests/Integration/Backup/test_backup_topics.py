@@ -86,9 +86,10 @@ class Topics(OneBroker):
         self.back_up(self.source)
         restore = ["restore", "--from", self.url, "--bootstrap-server", self.source.bootstrap, "--topic", "orders"]
         restore += ["--as", "copy", "--time", self.listing()["newest"]]
-        # The quota keeps the restore from finishing before the test kills the process.
+        # The quota keeps the restore from finishing before the test kills the process. The quota must be very low,
+        # because the restore compresses these repetitive records to a small fraction of their size.
         quota = ["configs", "--alter", "--entity-type=clients", "--entity-default"]
-        self.admin(*quota, "--add-config=producer_byte_rate=10000")
+        self.admin(*quota, "--add-config=producer_byte_rate=100")
         with subprocess.Popen([BINARY, *restore], stdout=subprocess.DEVNULL) as process:
             try:
                 self.until("the new topic", lambda: "copy" in self.admin("topics", "--list"))
