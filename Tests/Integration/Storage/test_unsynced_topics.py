@@ -1,4 +1,4 @@
-"""All nodes lose power while a topic with flush.before.ack=false has records that are only in the page cache."""
+"""All nodes lose power after they have acknowledged records with flush.before.ack=false or with acks=1."""
 
 import ctypes
 import os
@@ -7,6 +7,7 @@ import unittest
 
 from confluent_kafka import Producer
 
+from support import TEST_PROGRAMS
 from support.clients.raw_client import until
 from support.cluster import Cluster
 from support.cluster_state import read_partition
@@ -21,7 +22,7 @@ WRITE_AND_WAIT = 7
 
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class UnsyncedTopics(unittest.TestCase):
-    def begin(self, nodes):
+    def begin(self, nodes, sync_milliseconds=0):
         # A checkpoint would sync the topic's segments.
         self.cluster = Cluster(
             nodes,
@@ -34,9 +35,20 @@ class UnsyncedTopics(unittest.TestCase):
         for node in self.cluster.nodes.values():
             self.disks.append(FailingDisk(node.properties["log.dirs"], mebibytes=128, block_size=PAGE))
             self.addCleanup(self.disks[-1].unmount)
+        if sync_milliseconds:
+            self.slow_down_syncs(sync_milliseconds)
         self.cluster.start()
         self.cluster.create_topic("orders", flush_before_ack="false")
         self.client = {"bootstrap.servers": self.cluster.bootstrap, "log_level": 0}
+
+    def slow_down_syncs(self, milliseconds):
+        library = os.path.join(self.cluster.directory, "slow_calls.so")
+        source = os.path.join(TEST_PROGRAMS, "slow_calls.c")
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+        for node in self.cluster.nodes.values():
+            node.prefix = ["env", f"LD_PRELOAD={library}", f"MARTLET_SLOW_CALLS={self.cluster.directory}"]
+        with open(os.path.join(self.cluster.directory, "sync"), "w") as file:
+            file.write(str(milliseconds))
 
     def write_back_everything(self):
         for disk in self.disks:
@@ -91,6 +103,25 @@ class UnsyncedTopics(unittest.TestCase):
 
     def test_three_replicas_end_their_logs_at_a_hole_and_serve_again(self):
         self.assert_truncates_at_hole(nodes=3)
+
+    def assert_flush_messages_keeps_records(self, nodes, acks, flush_before_ack):
+        self.begin(nodes, sync_milliseconds=30)
+        self.cluster.create_topic("payments", flush_messages=1, flush_before_ack=flush_before_ack)
+        producer, errors = Producer({**self.client, "acks": acks, "linger.ms": 0}), []
+        for number in range(20):
+            producer.produce("payments", b"%d" % number, partition=0, on_delivery=lambda error, _: errors.append(error))
+            self.assertEqual(producer.flush(90), 0)
+        self.lose_power()
+        self.assertEqual(errors, [None] * 20)
+        self.cluster.start(90)
+        write(self.cluster.bootstrap, "payments", [100])
+        self.assertEqual(set(read(self.cluster.bootstrap, "payments")), {*range(20), 100})
+
+    def test_flush_messages_of_1_keeps_the_records_of_acks_1(self):
+        self.assert_flush_messages_keeps_records(nodes=1, acks=1, flush_before_ack="true")
+
+    def test_flush_messages_of_1_keeps_the_records_of_acks_all_without_flush_before_ack(self):
+        self.assert_flush_messages_keeps_records(nodes=3, acks="all", flush_before_ack="false")
 
     def begin_transaction(self, transactional_id, value):
         producer = Producer({**self.client, "transactional.id": transactional_id})

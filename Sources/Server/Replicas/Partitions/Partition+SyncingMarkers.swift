@@ -10,33 +10,33 @@ internal import ServerCore
 /// `read_committed` consumers. If the lost marker was an abort marker, the producer's next commit would also commit the
 /// aborted records.
 extension Partition {
-    /// True if this replica must sync its log before it acknowledges further records. A sync is needed in three cases:
+    /// True if this replica must sync its log before it acknowledges further records. A sync is needed in four cases:
     ///
     /// - The topic has `flush.before.ack=true`.
+    /// - The log has reached a flush point (see `FlushPolicyState`).
     /// - The log still buffers batches in memory, for example because `flush.before.ack` was true until recently.
     ///   Without a sync, `kill -9` would lose these batches.
     /// - The log has an unsynced transaction marker, and `__transaction_state` has `flush.before.ack=true`.
     var needsSyncBeforeAck: Bool {
-        settings.flushBeforeAck || log.hasUncommittedTail
+        settings.flushBeforeAck || awaitsFlush || log.hasUncommittedTail
             || log.hasUnsyncedTransactionMarker
                 && replicaManager.topicSettings.settings(of: InternalTopics.transactions)
                     .flushBeforeAck
     }
 
-    /// Schedules a sync of the log to make a transaction marker durable. A marker can need a sync even if the topic has
-    /// `flush.before.ack=false` (see `needsSyncBeforeAck`).
+    /// Schedules the sync that `needsSyncBeforeAck` requires in a topic with `flush.before.ack=false`.
     ///
     /// Does nothing if a sync is already in flight. When that sync ends, `acknowledgeUnsyncedRecords` starts another
-    /// sync if a marker is still unsynced.
-    func syncTransactionMarker() {
+    /// sync if the log still needs it.
+    func syncUnlessInFlight() {
         if syncState == .idle { replicaManager.groupCommit.add(self) }
     }
 
     /// Acknowledges the records that were appended during an fsync. Call this method when that fsync ends. The method
     /// applies only to topics with `flush.before.ack=false`, which normally acknowledge records without syncing them.
     ///
-    /// Even in such a topic, a transaction marker may have to be synced first (see `needsSyncBeforeAck`). If a sync is
-    /// needed, this method starts another fsync, and the acknowledgement waits for that fsync.
+    /// If these records need a sync too (see `needsSyncBeforeAck`), this method starts another fsync, and the
+    /// acknowledgement waits for that fsync.
     func acknowledgeUnsyncedRecords() {
         if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
     }

@@ -70,8 +70,7 @@ package final class Partition {
     /// True while the partition's replication latencies are being measured to detect slow replicas. The partition is
     /// then listed in `ReplicaManager.measuredPartitions`.
     var isMeasured = false
-    /// True while the `flush.ms` timer is scheduled.
-    private var isFlushArmed = false
+    var flushPolicy: FlushPolicyState
     /// True after the log directory has failed or the log was closed. Reads and writes then return
     /// `ReplicaManager.offlineReplicaError`.
     package private(set) var isOffline = false
@@ -89,6 +88,7 @@ package final class Partition {
             replicaManager.mirroredTopics[key.topicID], partition: key.partition)
         assigned = .unknown
         truncationClassifier = TruncationClassifier(logEnd: log.logEndOffset)
+        flushPolicy = FlushPolicyState(flushPoint: log.durableOffset)
         self.replicaManager = replicaManager
         context = replicaManager.context
         maxCheckpointedHighWatermark = highWatermark
@@ -289,7 +289,7 @@ package final class Partition {
     func useNewSettings() {
         forgetRemoteSegmentsIfDisabled()
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
-        // `flush.before.ack` may have changed.
+        // `flush.before.ack`, `flush.messages` or `flush.ms` may have changed.
         if role != .idle { syncIfNeeded() }
     }
 
@@ -308,6 +308,7 @@ package final class Partition {
 
     /// Acknowledges the log end offset locally, after a sync if the topic requires one.
     func syncIfNeeded() {
+        flushPolicy.flushPoint = flushPoint
         guard log.durableOffset < log.logEndOffset || hasUnsyncedTruncation else {
             acknowledged(upTo: log.logEndOffset)
             return
@@ -315,10 +316,10 @@ package final class Partition {
         if settings.flushBeforeAck {
             replicaManager.groupCommit.add(self)
         } else if needsSyncBeforeAck {
-            syncTransactionMarker()
+            syncUnlessInFlight()
         } else {
             acknowledged(upTo: log.logEndOffset)
-            syncByPolicy()
+            scheduleFlush()
         }
     }
 
@@ -331,23 +332,9 @@ package final class Partition {
         return true
     }
 
-    /// Applies `flush.messages` and `flush.ms` to a topic that does not sync before acknowledging.
-    private func syncByPolicy() {
-        guard log.logEndOffset - log.durableOffset < settings.flushMessages else {
-            replicaManager.groupCommit.add(self)
-            return
-        }
-        guard let interval = settings.flushInterval, !isFlushArmed else { return }
-        isFlushArmed = true
-        context.loop.scheduleTimer(at: context.loop.now + interval) { [weak self] in
-            guard let self else { return }
-            self.isFlushArmed = false
-            if !self.isOffline { self.replicaManager.groupCommit.add(self) }
-        }
-    }
-
     /// Records that all offsets below `end` are durable locally, or that the topic does not require a sync.
     func acknowledged(upTo end: Offset) {
+        if !flushPolicy.waiters.isEmpty { resumeFlushedWaiters() }
         if leader != nil {
             // A leader never truncates, so the log cannot have been truncated since the sync began.
             if leader?.acknowledgedBySelf(upTo: min(end, log.logEndOffset), now: context.loop.now)
@@ -388,6 +375,7 @@ package final class Partition {
     /// long time.
     func dropExpiredWaiters() {
         produceWaiters.removeFirst(produceWaiters.prefix { $0.isDone }.count)
+        flushPolicy.waiters.removeFirst(flushPolicy.waiters.prefix { $0.produce.isDone }.count)
     }
 
     private func finishWaiters(upTo committed: Offset) {
@@ -404,7 +392,7 @@ package final class Partition {
 
     private func failWaiters(_ error: ErrorCode) {
         let waiters = produceWaiters
-        produceWaiters = []
+        (produceWaiters, flushPolicy.waiters) = ([], [])
         for waiter in waiters { waiter.finish(failure: error) }
         failDeletions(error)
         releaseReadBarriers(upTo: Offset(.max))

@@ -10,7 +10,7 @@ package struct TopicSettings: Sendable {
     /// `flush.before.ack`: true if records are synced before they are acknowledged. Kafka has no such setting.
     package let flushBeforeAck: Bool
     let minInSync: Int
-    /// `flush.messages`: the number of unsynced records that triggers a sync.
+    /// `flush.messages`: the number of records between two flush points (see `FlushPolicyState`).
     let flushMessages: Int64
     /// `flush.ms`: the longest time that records stay unsynced, or nil for no limit.
     let flushInterval: Duration?

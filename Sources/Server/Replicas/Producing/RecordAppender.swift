@@ -57,8 +57,9 @@ package final class RecordAppender {
                 if batch.acknowledgement != .all {
                     partition.uncommittedAckEnd = max(partition.uncommittedAckEnd, required)
                 }
+                let awaitsFlush = batch.acknowledgement == .leader && partition.awaitsFlush
                 guard partition.highWatermark < required,
-                    !isLocalAppendSufficient(batch.acknowledgement)
+                    awaitsFlush || !isLocalAppendSufficient(batch.acknowledgement)
                 else {
                     outcomes.append((part.index, outcome))
                     continue
@@ -67,8 +68,12 @@ package final class RecordAppender {
                     requiredOffset: required, index: part.index, operation: batch.operation,
                     outcome: outcome)
                 partition.wait(waiter)
-                waiters.append(waiter)
-                waiting.append(partition)
+                if awaitsFlush {
+                    waitForFlush(waiter, of: partition, until: batch.deadline)
+                } else {
+                    waiters.append(waiter)
+                    waiting.append(partition)
+                }
             }
         }
         if !waiters.isEmpty {
@@ -88,6 +93,27 @@ package final class RecordAppender {
         guard batch.acknowledgement == .leader else {
             return expire(waiters, of: partitions, at: batch.deadline)
         }
+        acknowledgeAsLeader(waiters, of: partitions)
+    }
+
+    /// The minimum time for which an `acks=1` response waits for a flush. Kafka ignores the request's timeout for
+    /// `acks=1`, so a producer may send any value.
+    private static let flushTimeoutMin = Duration.seconds(30)
+
+    /// Delays an `acks=1` response until the leader's log is durable up to its latest flush point.
+    private func waitForFlush(
+        _ waiter: DelayedProduce, of partition: Partition, until deadline: Instant
+    ) {
+        expire(
+            [waiter], of: [partition], at: max(deadline, context.loop.now + Self.flushTimeoutMin))
+        partition.afterFlush(resuming: waiter) { [unowned self, unowned partition] in
+            acknowledgeAsLeader([waiter], of: [partition])
+        }
+    }
+
+    /// Completes `acks=1` responses once the leader holds the lease. During a controlled shutdown, the responses first
+    /// wait for the followers.
+    private func acknowledgeAsLeader(_ waiters: [DelayedProduce], of partitions: [Partition]) {
         guard isHandingOver else { return waitForLease(waiters, of: partitions) }
         context.loop.scheduleTimer(at: context.loop.now + Self.handoverWaitMax) { [self] in
             waitForLease(waiters.filter { !$0.isDone }, of: partitions)
