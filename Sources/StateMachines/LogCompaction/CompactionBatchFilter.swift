@@ -14,8 +14,6 @@ package import Records
 ///   delete horizon has passed.
 /// - A batch that carries the last sequence number of an active producer is retained, if necessary as an empty batch.
 ///   So is the last batch of the compaction round, which marks the end of the cleaned range.
-/// - Unlike in Kafka, the first batch of each leader epoch is retained in the same way. A replica that copies the log
-///   needs it to learn the epoch's start offset, and thus to find where older replicas' logs diverge (KIP-101).
 package struct CompactionBatchFilter {
     /// The result of filtering one batch.
     package enum Decision {
@@ -27,8 +25,6 @@ package struct CompactionBatchFilter {
     let map: OffsetMap
     /// The epoch and last data offset of each active producer, by producer ID.
     let producers: [ProducerID: LastProducerRecord]
-    /// The start offsets of all leader epochs after epoch 0.
-    let epochStarts: Set<Offset>
     /// The delete horizon for tombstones that are compacted for the first time in this compaction round.
     let horizon: Timestamp
     let now: Timestamp
@@ -45,15 +41,21 @@ package struct CompactionBatchFilter {
             self.epoch = epoch
             self.lastDataOffset = lastDataOffset
         }
+
+        /// Returns true if `batch`, which belongs to this producer, carries the producer's last sequence number, or its
+        /// epoch if only a transaction marker is known.
+        package func isStored(in batch: RecordBatchHeader) -> Bool {
+            guard let lastDataOffset else { return batch.isControl && batch.producerEpoch == epoch }
+            return batch.lastOffset == lastDataOffset
+        }
     }
 
     package init(
-        map: OffsetMap, producers: [ProducerID: LastProducerRecord], epochStarts: Set<Offset>,
+        map: OffsetMap, producers: [ProducerID: LastProducerRecord],
         horizon: Timestamp, now: Timestamp, end: Offset
     ) {
         self.map = map
         self.producers = producers
-        self.epochStarts = epochStarts
         self.horizon = horizon
         self.now = now
         self.end = end
@@ -70,8 +72,7 @@ package struct CompactionBatchFilter {
         let isPastHorizon = header.deleteHorizon.map { $0 <= now } ?? false
         let dropsRecords = isFinished && (!header.isControl || isPastHorizon)
         let mustRetainBatch =
-            isLast(of: header) || header.nextOffset == end
-            || epochStarts.contains(header.baseOffset)
+            producers[header.producerID]?.isStored(in: header) == true || header.nextOffset == end
         guard mustRetainBatch || !dropsRecords else { return .discarded }
 
         var retained: [Record] = []
@@ -102,14 +103,6 @@ package struct CompactionBatchFilter {
         if let newest = map.offset(of: key), record.offset < newest { return false }
         guard record.value == nil, let horizon = batch.deleteHorizon else { return true }
         return now < horizon
-    }
-
-    private func isLast(of batch: RecordBatchHeader) -> Bool {
-        guard batch.hasProducerID, let last = producers[batch.producerID] else { return false }
-        guard let offset = last.lastDataOffset else {
-            return batch.isControl && batch.producerEpoch == last.epoch
-        }
-        return batch.lastOffset == offset
     }
 
     /// Builds a batch that contains only `records` and keeps the original offset range and compression codec.

@@ -31,15 +31,17 @@ public struct LogToClean: Hashable, Sendable {
     public let ratio: Double
     /// How long the oldest uncompacted record is overdue under `max.compaction.lag.ms`.
     public let overdue: Duration
+    /// True if the compaction would remove an obsolete batch. The dirty section may then be empty.
+    var hasObsoleteBatch = false
 
-    /// Returns true if the dirty ratio or the maximum compaction lag requires a compaction now.
+    /// Returns true if the dirty ratio, the maximum compaction lag or an obsolete batch requires a compaction now.
     public func isDue(_ rules: CleanerConfig) -> Bool {
-        bytes > 0 && (overdue > .zero || ratio > rules.minCleanableRatio)
+        hasObsoleteBatch || bytes > 0 && (overdue > .zero || ratio > rules.minCleanableRatio)
     }
 
     /// Returns the offset map size in bytes that suffices even if every dirty record has a distinct key.
     public func mapBytes(loadFactor: Double) -> Int {
-        let records = min(end - firstDirty, Int64(Int32.max))
+        let records = min(max(end - firstDirty, 1), Int64(Int32.max))
         return Int((Double(records) / max(loadFactor, 0.1)).rounded(.up) + 1) * OffsetMap.slotSize
     }
 }
@@ -87,11 +89,6 @@ struct CleaningPlan: Sendable {
     let rules: CleanerConfig
     let resources: CleanerResources
     let now: Timestamp
-
-    /// The start offsets of all leader epochs after epoch 0.
-    var epochStarts: Set<Offset> {
-        Set(epochs.entries.filter { $0.epoch > .zero }.map(\.startOffset))
-    }
 
     /// The delete horizon for tombstones that are compacted for the first time in this compaction round.
     var horizon: Timestamp {

@@ -156,7 +156,8 @@ struct CompactionTask: SegmentRewriteTask {
     // MARK: Filtering
 
     private mutating func beginFiltering() -> SegmentRewriteJob.Progress {
-        guard map.latestOffset > .none else {
+        let hasDirtySource = plan.sources.contains { $0.nextOffset > plan.firstDirty }
+        guard map.latestOffset > .none || !hasDirtySource else {
             phase = .done
             return .inProgress(bytes: 0)
         }
@@ -208,7 +209,7 @@ struct CompactionTask: SegmentRewriteTask {
         let source = plan.sources[index]
         var scanner = try scanner(source, position)
         let filter = CompactionBatchFilter(
-            map: map, producers: plan.producers, epochStarts: plan.epochStarts,
+            map: map, producers: plan.producers,
             horizon: plan.horizon, now: plan.expiryTime, end: outcome.cleanedUpTo)
         let before = outcome.bytesWritten
         while scanner.position - position < Self.stepSize, let header = try scanner.header() {

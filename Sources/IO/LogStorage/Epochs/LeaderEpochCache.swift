@@ -64,6 +64,13 @@ public struct LeaderEpochCache: Hashable, Sendable {
         return next == 0 ? nil : entries[next - 1].epoch
     }
 
+    /// Returns the epochs that start at or after `start` and before `end`.
+    func entries(from start: Offset, upTo end: Offset) -> ArraySlice<Entry> {
+        guard let latest, latest.startOffset >= start else { return [] }
+        let first = entries.firstIndexAfter { $0.startOffset >= start }
+        return entries[first...].prefix { $0.startOffset < end }
+    }
+
     /// Removes the epochs that start at or after `endOffset`. Returns true if there were any.
     @discardableResult
     public mutating func truncateEnd(at endOffset: Offset) -> Bool {

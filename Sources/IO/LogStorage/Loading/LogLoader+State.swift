@@ -101,6 +101,7 @@ extension LogLoader {
                     try assignEpochs(of: segment, from: start)
                 }
             }
+            try log.restoreCompactedEpochStarts(from: before)
         }
         log.epochs.truncateEnd(at: log.logEndOffset)
         if log.epochs != before { log.flushState.epochsChanged += 1 }

@@ -54,8 +54,11 @@ extension PartitionLog {
     ///
     /// CRCs are verified, and a partial batch at the end is ignored. Offsets must ascend, but may have gaps from
     /// compaction. If any batch is corrupt, none is written. Returns nil if `bytes` contains no complete batch.
+    ///
+    /// - Parameter epochStarts: The leader epochs that start among these offsets in the log from which the batches were
+    ///   read, in ascending order.
     public func append(
-        replicated bytes: SharedBytes, now: Timestamp
+        replicated bytes: SharedBytes, epochStarts: [LeaderEpochCache.Entry] = [], now: Timestamp
     ) throws(LogError) -> AppendResult? {
         try checkOpen()
         let headers = try checkedHeaders(bytes)
@@ -73,6 +76,15 @@ extension PartitionLog {
             expected = header.nextOffset
         }
         if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
+        let next = epochCache(afterAppending: headers, starts: epochStarts)
+        if let next { try saveEpochsBeforeAppend(next) }
+        defer {
+            if let next {
+                epochs = next
+                // A failed append may have written only some of the batches.
+                epochs.truncateEnd(at: logEndOffset)
+            }
+        }
         return try write(bytes[0..<whole], headers, endAfterGap: endAfterGap, now: now)
     }
 

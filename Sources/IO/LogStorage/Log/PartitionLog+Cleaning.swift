@@ -13,7 +13,7 @@ extension PartitionLog {
 
     /// Measures the dirty section of the log. Returns nil if nothing can be compacted now.
     ///
-    /// May read the header of a segment's first batch.
+    /// May read the header of a segment's first batch, and the headers at the starts of leader epochs.
     public func logToClean(
         _ rules: CleanerConfig, lastStableOffset: Offset, now: Timestamp
     ) throws(LogError) -> LogToClean? {
@@ -47,10 +47,11 @@ extension PartitionLog {
             }
             end = segment.nextOffset
         }
-        guard dirty > 0, end > first else { return nil }
+        let hasObsoleteBatch = try searchForObsoleteBatch(below: end)
+        guard dirty > 0 && end > first || hasObsoleteBatch else { return nil }
         return LogToClean(
             firstDirty: first, end: end, bytes: dirty, ratio: Double(dirty) / Double(clean + dirty),
-            overdue: compactionDelay)
+            overdue: compactionDelay, hasObsoleteBatch: hasObsoleteBatch)
     }
 
     private func isWithinMinCompactionLag(
@@ -100,11 +101,16 @@ extension PartitionLog {
     private var lastProduced: [ProducerID: CompactionBatchFilter.LastProducerRecord] {
         var last: [ProducerID: CompactionBatchFilter.LastProducerRecord] = [:]
         for entry in producers?.sortedEntries ?? [] {
-            last[entry.producerID] = CompactionBatchFilter.LastProducerRecord(
-                epoch: entry.epoch,
-                lastDataOffset: entry.lastOffset == .none ? nil : entry.lastOffset)
+            last[entry.producerID] = lastRecord(of: entry.producerID)
         }
         return last
+    }
+
+    /// Returns the last record of an active producer, or nil if the log has no state for `producer`.
+    func lastRecord(of producer: ProducerID) -> CompactionBatchFilter.LastProducerRecord? {
+        guard let entry = producers?.entry(producer) else { return nil }
+        return CompactionBatchFilter.LastProducerRecord(
+            epoch: entry.epoch, lastDataOffset: entry.lastOffset == .none ? nil : entry.lastOffset)
     }
 
     /// Replaces the source segments with the compacted segment. Returns the old files for removal, or nil if `job` is

@@ -250,7 +250,11 @@ extension PartitionLog {
     }
 
     /// Replaces the leader epoch checkpoint. Unless `isDurable` is set, the caller must sync the returned path.
+    ///
+    /// A compacted log always replaces the file durably. A power loss could otherwise leave an empty file, and recovery
+    /// cannot rebuild compacted epoch starts from the batches.
     func writeEpochs(isDurable: Bool) throws(LogError) -> SyncPath {
+        let isDurable = isDurable || isCleaning || isCompacted(from: logStartOffset)
         let file = LeaderEpochFile(in: directory, on: fileSystem)
         try onDisk { () throws(FileError) in try file.write(epochs.entries, isDurable: isDurable) }
         flushState.directoryChanges += 1

@@ -143,7 +143,7 @@ extension PartitionLog {
             if isLowered { head.isRecoveryPointStale = true }
         }
         (flushState.logStartChanges, flushState.lastMarkerEnd) = ([], .zero)
-        cleanedUpTo = .zero
+        (cleanedUpTo, obsoleteSearchStart) = (.zero, .zero)
         durableOffset = isDirectoryDurable ? offset : .zero
         recoveryPoint = durableOffset
         epochs.removeAll()
@@ -189,6 +189,7 @@ extension PartitionLog {
     private func updateStateAfterTruncation(to end: Offset) {
         logStartOffset = min(logStartOffset, end)
         cleanedUpTo = min(cleanedUpTo, end)
+        obsoleteSearchStart = min(obsoleteSearchStart, end)
         durableOffset = min(durableOffset, end)
         if recoveryPoint > end { recoveryPoint = end }
         flushState.generation += 1

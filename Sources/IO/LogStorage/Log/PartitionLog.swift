@@ -70,6 +70,8 @@ public final class PartitionLog {
     private var checkpointedRecoveryPoints = Offset.zero...Offset.zero
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
+    /// The offset below which the log is known to have no obsolete batch.
+    var obsoleteSearchStart = Offset.zero
     /// The running compaction or repair.
     var cleaning: SegmentRewriteJob?
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogStorage
 package import Model
 package import Ports
 internal import ServerCore
@@ -134,7 +135,7 @@ package struct FetchResponseEncoder: ~Copyable {
     private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult) {
         let currentLeader = includesCurrentLeader ? result.currentLeader : nil
         let tags = (result.divergingEpoch == nil ? 0 : 1) + (currentLeader == nil ? 0 : 1)
-        frame.writer.unsignedVarint(UInt32(tags))
+        frame.writer.unsignedVarint(UInt32(tags + (result.epochStarts.isEmpty ? 0 : 1)))
         if let diverging = result.divergingEpoch {
             frame.writer.unsignedVarint(0)
             frame.writer.unsignedVarint(13)
@@ -148,6 +149,12 @@ package struct FetchResponseEncoder: ~Copyable {
             frame.writer.int32(leader.id.rawValue)
             frame.writer.int32(leader.epoch.rawValue)
             frame.writer.unsignedVarint(0)
+        }
+        if !result.epochStarts.isEmpty {
+            let field = EpochStartsField.field(listing: result.epochStarts)
+            frame.writer.unsignedVarint(field.tag)
+            frame.writer.unsignedVarint(UInt32(field.data.count))
+            frame.writer.bytes(field.data)
         }
     }
 

@@ -138,11 +138,17 @@ package final class FutureReplica {
         case .failure(let error): sourceFailed(error)
         case .success(let bytes):
             withTargetLog { () throws(LogError) in
-                _ = try log.append(replicated: bytes, now: loop.wallTime)
+                try appendFromSource(bytes)
                 waitsForRepair = false
                 throttle(bytes.count, copiedAt: loop.now)
             }
         }
+    }
+
+    private func appendFromSource(_ bytes: SharedBytes) throws(LogError) {
+        let source = partition.log
+        let starts = source.epochStarts(from: log.logEndOffset, upTo: source.logEndOffset)
+        _ = try log.append(replicated: bytes, epochStarts: starts, now: loop.wallTime)
     }
 
     /// Delays the next step after a chunk of `count` bytes to enforce `replica.alter.log.dirs.io.max.bytes.per.second`.
@@ -174,7 +180,8 @@ package final class FutureReplica {
     ///
     /// - Returns: The offset that the copy has reached, which is at most `end`. The result is nil if the copy has made
     ///   no progress.
-    func appendFromLeader(_ bytes: SharedBytes, below end: Offset) -> Offset? {
+    func appendFromLeader(_ response: ReplicaReader.Response, below end: Offset) -> Offset? {
+        let bytes = response.records
         var copiedEnd: Offset?
         withTargetLog { () throws(LogError) in
             var batches = RecordBatchSequence(bytes)
@@ -187,7 +194,8 @@ package final class FutureReplica {
             } catch {
                 throw .corruptBatch(error)
             }
-            _ = try log.append(replicated: bytes[0..<size], now: loop.wallTime)
+            _ = try log.append(
+                replicated: bytes[0..<size], epochStarts: response.epochStarts, now: loop.wallTime)
             guard reached != nil else { return scheduleStep(after: Self.retryBackoff) }
             copiedEnd = reached
             throttle(size, copiedAt: loop.now)
@@ -256,7 +264,7 @@ package final class FutureReplica {
             guard let bytes = withSourceLog({ () throws(LogError) in try slice.load() }) else {
                 return
             }
-            _ = try log.append(replicated: bytes, now: loop.wallTime)
+            try appendFromSource(bytes)
         }
         // The section fetched from the leader may end before the local log end offset if no local records follow it.
         guard log.logEndOffset == source.logEndOffset else {

@@ -303,7 +303,9 @@ extension Partition {
     }
 
     /// Appends records that this follower fetched from the leader. Throws if they do not continue the log.
-    func appendFetched(_ records: SharedBytes) throws(LogError) {
+    func appendFetched(_ records: SharedBytes, epochStarts: [LeaderEpochCache.Entry] = [])
+        throws(LogError)
+    {
         guard !records.isEmpty, !lifecycle.isSwapping else { return }
         guard hasSpaceAsFollower(for: records) else { throw directory.noSpace }
         defer {
@@ -318,7 +320,8 @@ extension Partition {
         }
         log.tailBudget = tailBudget
         defer { log.tailBudget = nil }
-        _ = try log.append(replicated: records, now: context.loop.wallTime)
+        _ = try log.append(
+            replicated: records, epochStarts: epochStarts, now: context.loop.wallTime)
         context.metrics.recordReplicationBytesIn(bytes: records.count)
         // No fetch needs waking: consumers wait only for the high watermark, and followers fetch from the leader.
     }

@@ -155,9 +155,13 @@ extension Partition {
         }
         if !reader.isFollower, target.fetchOffset >= end { result.obstacle = obstacle(at: end) }
         do throws(LogError) {
-            let slice = try log.read(
+            let isReplica = reader.isFollower || target.logCopy != nil
+            let slice = try readSlice(
                 from: target.fetchOffset, upTo: end, maxBytes: min(limit, target.maxBytes),
-                minOneBatch: allowsOversizedBatch)
+                minOneBatch: allowsOversizedBatch, forReplica: isReplica)
+            if isReplica {
+                result.epochStarts = log.epochStarts(from: target.fetchOffset, upTo: slice.end)
+            }
             result.hasMore = slice.end < end
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
@@ -182,6 +186,17 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    private func readSlice(
+        from offset: Offset, upTo end: Offset, maxBytes: Int, minOneBatch: Bool, forReplica: Bool
+    ) throws(LogError) -> LogSlice {
+        guard settings.cleaning != nil, !forReplica else {
+            return try log.read(
+                from: offset, upTo: end, maxBytes: maxBytes, minOneBatch: minOneBatch)
+        }
+        return try log.readWithoutObsoleteBatches(
+            from: offset, upTo: end, maxBytes: maxBytes, minOneBatch: minOneBatch)
     }
 
     /// Returns true if a consumer that has read all records of this replica must continue at another broker.

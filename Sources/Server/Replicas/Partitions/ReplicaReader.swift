@@ -44,6 +44,8 @@ package final class ReplicaReader {
         /// The diverging epoch and its end offset, if the leader has reported that the local log differs from the
         /// leader's log. A fetch with the purpose `.comparison` requests this check.
         let divergence: OffsetAndEpoch?
+        /// The entries of the `EpochStartsField`, which the leader returns for the purpose `.replacement`.
+        let epochStarts: [LeaderEpochCache.Entry]
     }
 
     /// The purpose of a fetch, which determines the optional fields of the request.
@@ -158,7 +160,8 @@ package final class ReplicaReader {
                     records: partitionData.records ?? .empty,
                     logStartOffset: Offset(partitionData.logStartOffset),
                     highWatermark: Offset(partitionData.highWatermark),
-                    divergence: partitionData.divergence))
+                    divergence: partitionData.divergence,
+                    epochStarts: EpochStartsField.entries(in: partitionData.unknownTaggedFields)))
         }
     }
 }

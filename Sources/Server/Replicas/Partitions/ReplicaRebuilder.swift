@@ -293,7 +293,7 @@ final class ReplicaRebuilder {
                 return fail(
                     .failure("the leader has not committed the records that the copy needs"))
             }
-            guard let end = future.appendFromLeader(response.records, below: leaderSectionEnd)
+            guard let end = future.appendFromLeader(response, below: leaderSectionEnd)
             else { return }
             state.replacement?.copied(
                 upTo: end, highWatermark: response.highWatermark, now: context.loop.now)

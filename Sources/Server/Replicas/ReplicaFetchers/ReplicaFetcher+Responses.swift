@@ -157,7 +157,8 @@ extension ReplicaFetcher {
         }
         try partition.checkForMissedCompaction(
             in: records, leaderHighWatermark: Offset(data.highWatermark))
-        try partition.appendFetched(records)
+        try partition.appendFetched(
+            records, epochStarts: EpochStartsField.entries(in: data.unknownTaggedFields))
         partition.applyLeaderHighWatermark(
             Offset(data.highWatermark), logStart: Offset(data.logStartOffset))
         member.lag = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogStorage
 package import Model
 internal import Ports
 internal import Records
@@ -128,6 +129,8 @@ package struct FetchPartitionResult: Sendable {
     var abortedTransactions: [AbortedTransaction]?
     /// The record batches to return, in offset order.
     var records: [OutgoingChunk] = []
+    /// The entries of the `EpochStartsField`, which only replicas receive.
+    var epochStarts: [LeaderEpochCache.Entry] = []
     /// True if the records were trimmed to fit the response's size limit.
     private(set) var isTrimmed = false
     /// True if the response's size limit, rather than the partition's, excluded batches. Waiting for more is then

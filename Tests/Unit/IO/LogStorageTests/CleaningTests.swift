@@ -289,22 +289,6 @@ struct CleaningTests {
         #expect(test.log.producers?.entry(7)?.lastSequence == 0)
     }
 
-    /// If compaction lost the epoch start offsets and a new leader had replicated the compacted log, a former leader
-    /// would fail to truncate its uncommitted records.
-    @Test func `compaction preserves the start offset of each leader epoch`() throws {
-        var test = try TestLog()
-        for value in ["1", "2"] { try test.append([("a", value)]) }
-        for value in ["3", "4", "5"] { try test.append([("a", value)], epoch: 1) }
-        try test.close(epoch: 1)
-        try test.clean()
-        #expect(try test.contents().map(\.value) == ["5", "x"])
-        var copy = LeaderEpochCache()
-        for header in try test.headers() {
-            copy.assign(header.partitionLeaderEpoch, at: header.baseOffset)
-        }
-        #expect(copy.endOffset(of: 0, logEndOffset: 6) == OffsetAndEpoch(offset: 2, epoch: 0))
-    }
-
     @Test
     func
         `segments emptied by compaction do not expire early and are merged by the next compaction`()

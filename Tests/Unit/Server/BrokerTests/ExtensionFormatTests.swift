@@ -141,6 +141,9 @@ struct ExtensionFormatTests {
         expect(
             [LogCopyField(follower: BrokerID(1), end: 2).field], 0x4d56, "00000001 0000000000000002"
         )
+        let starts = EpochStartsField.field(listing: [.init(epoch: 1, startOffset: 2)])
+        expect([starts], 0x4d57, "00000001 0000000000000002")
+        #expect(EpochStartsField.entries(in: [starts]) == [.init(epoch: 1, startOffset: 2)])
     }
 
     @Test func `the log origin of a Fetch request for the metadata log keeps its encoding`() {
