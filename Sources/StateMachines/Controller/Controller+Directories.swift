@@ -56,6 +56,10 @@ extension Controller {
             partitionID: assignment.key.partition, topicID: assignment.key.topicID.uuid,
             directories: directories.map(\.uuid))
         draft.append(.partitionChange(record))
+        // The replica may have become electable, and its broker may already be unfenced.
+        if let assigned = draft.image.partition(assignment.key), assigned.leader == nil {
+            draft.append(draft.change(of: assigned, assignment.key, in: topic.name))
+        }
         return .none
     }
 

@@ -164,6 +164,16 @@ public final class LogDirectory: Sendable {
             }.sorted()
         }
 
+        /// The partitions that the checkpoints list as empty and that have no files. The broker creates a log's files
+        /// only with its first record, so these entries are the only evidence that the replicas belong here.
+        public var emptyLogs: Set<TopicPartition> {
+            guard !areHighWatermarksFromKafka else { return [] }
+            let listed = highWatermarks.filter { name, offset in
+                offset == .zero && recoveryPoints[name, default: .zero] == .zero
+            }
+            return Set(listed.keys).subtracting(logs.map(\.partition))
+        }
+
         /// Returns true if the log has never been synced, according to its recovery point. The first sync makes the
         /// topic ID durable, so a missing topic ID is normal for such a log. For any other log, a missing topic ID
         /// means file corruption.

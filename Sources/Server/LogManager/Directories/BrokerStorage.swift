@@ -30,6 +30,14 @@ package final class BrokerStorage: Sendable {
         directories.first { $0.path == path }
     }
 
+    /// Returns the directory that had an empty log of this name at startup. The result identifies the directory of a
+    /// replica without files after the directory's ID has changed, for example because `meta.properties` was removed.
+    /// A wiped directory has no such log. Returns nil while a directory is offline, because that directory may have the
+    /// replica's records.
+    package func directory(ofEmptyLog name: TopicPartition) -> LogDirectoryHandle? {
+        hasOffline ? nil : directories.first { $0.emptyLogs.contains(name) }
+    }
+
     /// True if any log directory is offline.
     package var hasOffline: Bool { directories.contains { $0.isOffline } }
 

@@ -39,6 +39,7 @@ package final class LogDirectoryHandle: Sendable {
     /// The deleted logs that may still have entries in the checkpoint files, each with the checkpoint round in which it
     /// was deleted.
     private let stale = Mutex<(round: Int, written: Int, names: [TopicPartition: Int])>((0, 0, [:]))
+    private let storedEmptyLogs = Mutex<Set<TopicPartition>>([])
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
@@ -181,6 +182,12 @@ package final class LogDirectoryHandle: Sendable {
     }
 
     // MARK: Checkpoints
+
+    /// The value of `LogDirectory.Contents.emptyLogs` at startup.
+    package var emptyLogs: Set<TopicPartition> {
+        get { storedEmptyLogs.withLock { $0 } }
+        set { storedEmptyLogs.withLock { $0 = newValue } }
+    }
 
     /// Records that a log was deleted or has lost committed records, so that later records under the same name do not
     /// inherit its checkpoint entries.

@@ -97,6 +97,7 @@ package final class StartupLogLoader: Sendable {
             }
             for path in contents.ignored { log.warn("directoryIgnored", ["path": path]) }
             markOrphanedCheckpoints(contents, open.handle)
+            open.handle.emptyLogs = contents.emptyLogs
             // Post the move markers now, so that the shards have them before they apply metadata.
             for mark in contents.files.compactMap({
                 ReplicaMoveMarker(fileName: $0, in: open.handle.path)

@@ -61,6 +61,11 @@ package final class LogMaintenance: LogMaintainer {
             }
             offsets[partition.directory.id, default: [:]][partition.name] = offset
         }
+        // Keep the entries of empty logs until the metadata has arrived and their replicas are open.
+        guard kind == .highWatermark, replicaManager.placement.isFirstImage else { return offsets }
+        for directory in replicaManager.storage.directories {
+            for name in directory.emptyLogs { offsets[directory.id, default: [:]][name] = .zero }
+        }
         return offsets
     }
 

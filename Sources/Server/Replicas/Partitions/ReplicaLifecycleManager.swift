@@ -167,11 +167,10 @@ package final class ReplicaLifecycleManager {
             && replicaManager.storage.directory(assignedDirectory) == nil
             && !state.reliesOnData(of: context.nodeID) && !unplaceable.contains(key)
         guard assignedDirectory.isUnknown || canLeaveMissingDirectory else {
-            guard let directory = replicaManager.storage.directory(assignedDirectory) else {
-                return nil
-            }
-            replicaManager.storage.addReplica(directory)
-            return directory
+            let (storage, name) = (replicaManager.storage, TopicPartition(topic, key.partition))
+            let found = storage.directory(assignedDirectory) ?? storage.directory(ofEmptyLog: name)
+            if let found { storage.addReplica(found) }
+            return found
         }
         guard !replicaManager.storage.hasOffline || assignedDirectory != .lost && !isFirstImage,
             !unplaceable.contains(key)
@@ -212,8 +211,9 @@ package final class ReplicaLifecycleManager {
                 // Block appends until the checkpoint files no longer have entries for an earlier partition of the same
                 // name.
                 log.markRecoveryPointUnknown()
-                context.controlPlane?.run { $0.requestCheckpoints() }
             }
+            // An empty log has no files, so only its checkpoint entries show that it belongs to this directory.
+            context.controlPlane?.run { $0.requestCheckpoints() }
             isOpen = true
             return Partition(
                 key: key, name: name, log: log, directory: directory, settings: settings,

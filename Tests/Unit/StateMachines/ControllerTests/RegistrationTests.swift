@@ -153,6 +153,27 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
+    @Test(arguments: [true, false])
+    func `the last in-sync replica leads when its broker reports it under a new directory id`(
+        elr: Bool
+    ) throws {
+        var cluster = ControllerFixture(elr: elr)
+        try cluster.start([1, 2])
+        let id = try cluster.create("alone", [[2]])
+        cluster.controller.connectionLost(by: 2, wasClosed: true, now: cluster.now)
+        var request = cluster.request(2, incarnation: 2)
+        request.directories = [ControllerFixture.directory(2, 7)]
+        try cluster.register(request)
+        try cluster.heartbeat(2)
+        let assignment = DirectoryAssignment(
+            directory: request.directories[0], key: PartitionKey(id, 0))
+        let epoch = try #require(cluster.image.broker(2)?.epoch)
+        _ = cluster.applyResult(
+            try cluster.controller.assignReplicas([assignment], by: 2, epoch: epoch))
+        #expect(cluster.partition("alone")?.leader == 2)
+        #expect(cluster.violations == [])
+    }
+
     @Test
     func
         `the last known leader's replica is assigned to its new disk only after a leader is elected`()

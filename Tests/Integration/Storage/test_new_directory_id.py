@@ -1,0 +1,72 @@
+"""Tests log directories that keep their logs but get a new directory id, because meta.properties was removed."""
+
+import glob
+import os
+import shutil
+import unittest
+
+from confluent_kafka.admin import AdminClient
+
+from support.clients.raw_client import until
+from support.cluster import Cluster
+from support.storage.set_aside import data, read, write
+
+
+class NewDirectoryID(unittest.TestCase):
+    def begin(self, nodes, **settings):
+        self.cluster = Cluster(nodes, replica_high_watermark_checkpoint_interval_ms=3_600_000, **settings)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.start()
+        self.nodes = list(self.cluster.nodes.values())
+        # Only partition 0 receives records, so the other partitions have no files.
+        self.cluster.create_topic("orders", 4)
+        write(self.cluster.bootstrap, "orders", range(3))
+
+    def leaders(self):
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        partitions = admin.list_topics("orders", timeout=30).topics["orders"].partitions
+        return [partition.leader for _, partition in sorted(partitions.items())]
+
+    def assert_recovers_without_meta_properties(self):
+        for node in self.nodes:
+            os.remove(os.path.join(data(node), "meta.properties"))
+        self.cluster.start(90)
+        until(lambda: [leader > 0 for leader in self.leaders()] == [True] * 4, "all partitions have a leader")
+        self.assertEqual(read(self.cluster.bootstrap, "orders"), [0, 1, 2])
+
+    def test_all_partitions_of_three_stopped_nodes_get_a_leader(self):
+        self.begin(3)
+        for node in self.nodes:
+            node.terminate()
+        self.assert_recovers_without_meta_properties()
+
+    def test_all_partitions_of_a_killed_node_get_a_leader(self):
+        self.begin(1)
+        (node,) = self.nodes
+
+        def lists_last_partition():
+            with open(os.path.join(data(node), "replication-offset-checkpoint")) as file:
+                return "orders 3 0" in file.read()
+
+        until(
+            lambda: glob.glob(f"{data(node)}/replication-offset-checkpoint") and lists_last_partition(), "a checkpoint"
+        )
+        node.kill()
+        self.assert_recovers_without_meta_properties()
+
+    def test_a_wiped_directory_does_not_lead_with_empty_logs(self):
+        self.cluster = Cluster(1)
+        self.addCleanup(self.cluster.stop)
+        node = self.cluster.nodes[1]
+        node.write_config(**{"metadata.log.dir": data(node) + "-metadata"})
+        self.cluster.start()
+        self.cluster.create_topic("orders", 4)
+        write(self.cluster.bootstrap, "orders", range(3))
+        node.terminate()
+        # Like `rm -r *`, this leaves the hidden files.
+        for path in glob.glob(f"{data(node)}/*"):
+            (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
+        self.cluster.start()
+        self.cluster.create_topic("later")
+        write(self.cluster.bootstrap, "later", [0])
+        self.assertEqual(self.leaders(), [-1] * 4)
