@@ -5,7 +5,9 @@ import os
 import struct
 import unittest
 
-from support.clients.raw_client import RawClient, batch, record, until
+from confluent_kafka import Producer
+
+from support.clients.raw_client import RawClient, until
 from support.cluster import Cluster, run
 
 
@@ -14,12 +16,12 @@ class CompactedEpochs(unittest.TestCase):
         with RawClient(node.port) as client:
             return client.call(api, version, **fields)
 
-    def produce(self, node, key):
-        def is_accepted():
-            with RawClient(node.port) as client:
-                return client.produce("table", [(0, batch(record(b"value", key), 1))])[0]["ErrorCode"] == 0
-
-        until(is_accepted, "the leader accepts a record")
+    def produce(self, key):
+        """Writes one batch without a producer ID, so that compaction can remove the whole batch."""
+        producer, errors = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0}), []
+        producer.produce("table", b"value", key, partition=0, on_delivery=lambda error, _: errors.append(error))
+        producer.flush(90)
+        self.assertEqual(errors, [None])
 
     def consumed_batches(self, node):
         """Returns the base offset and the record count of each batch that a consumer receives."""
@@ -60,21 +62,21 @@ class CompactedEpochs(unittest.TestCase):
         self.cluster = Cluster(2, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100)
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
-        self.cluster.create_topic("table", 1, 1, retention_ms=-1)
+        self.cluster.create_topic("table", 1, 1)
         node = self.cluster.nodes[self.cluster.leader("table", 0)]
-        self.produce(node, b"name")
+        self.produce(b"name")
         for _ in range(3):
             node = self.reassign(3 - node.number)
-            self.produce(node, b"price")
+            self.produce(b"price")
         epochs = range(12)
         starts = [start for start in self.epoch_starts(node, epochs) if 0 < start < 4]
         self.assertEqual(sorted(set(starts)), [1, 2, 3])
         configs = "cleanup.policy=compact,max.compaction.lag.ms=1,min.cleanable.dirty.ratio=0"
         bootstrap = self.cluster.bootstrap
         run("configs", "--bootstrap-server", bootstrap, "--alter", "--topic", "table", "--add-config", configs)
-        self.produce(node, b"other")
-        self.produce(node, b"last")
-        until(lambda: (1, 1) not in self.consumed_batches(node), "the log is compacted")
+        self.produce(b"other")
+        self.produce(b"last")
+        until(lambda: (2, 1) not in self.consumed_batches(node), "the log is compacted")
         self.assertEqual(self.consumed_batches(node), [(0, 1), (3, 1), (4, 1), (5, 1)])
         node = self.reassign(3 - node.number)
         until(lambda: self.epoch_starts(node, epochs[: len(starts)]) == starts, "the new leader has the same epochs")

@@ -155,13 +155,9 @@ extension Partition {
         }
         if !reader.isFollower, target.fetchOffset >= end { result.obstacle = obstacle(at: end) }
         do throws(LogError) {
-            let isReplica = reader.isFollower || target.logCopy != nil
             let slice = try readSlice(
-                from: target.fetchOffset, upTo: end, maxBytes: min(limit, target.maxBytes),
-                minOneBatch: allowsOversizedBatch, forReplica: isReplica)
-            if isReplica {
-                result.epochStarts = log.epochStarts(from: target.fetchOffset, upTo: slice.end)
-            }
+                of: target, for: reader, upTo: end, limit: limit, minOneBatch: allowsOversizedBatch)
+            result.epochStarts = epochStarts(of: target, for: reader, upTo: slice.end)
             result.hasMore = slice.end < end
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
@@ -189,14 +185,27 @@ extension Partition {
     }
 
     private func readSlice(
-        from offset: Offset, upTo end: Offset, maxBytes: Int, minOneBatch: Bool, forReplica: Bool
+        of target: FetchPartitionParams, for reader: FetchClient, upTo end: Offset, limit: Int,
+        minOneBatch: Bool
     ) throws(LogError) -> LogSlice {
-        guard settings.cleaning != nil, !forReplica else {
+        let (offset, maxBytes) = (target.fetchOffset, min(limit, target.maxBytes))
+        guard settings.cleaning != nil, !isCopy(target, by: reader) else {
             return try log.read(
                 from: offset, upTo: end, maxBytes: maxBytes, minOneBatch: minOneBatch)
         }
         return try log.readWithoutObsoleteBatches(
             from: offset, upTo: end, maxBytes: maxBytes, minOneBatch: minOneBatch)
+    }
+
+    private func epochStarts(
+        of target: FetchPartitionParams, for reader: FetchClient, upTo end: Offset
+    ) -> [LeaderEpochCache.Entry] {
+        isCopy(target, by: reader) ? log.epochStarts(from: target.fetchOffset, upTo: end) : []
+    }
+
+    /// Returns true if the reader is a replica that appends the fetched batches to its log or to its future log.
+    private func isCopy(_ target: FetchPartitionParams, by reader: FetchClient) -> Bool {
+        reader.isFollower || target.logCopy != nil
     }
 
     /// Returns true if a consumer that has read all records of this replica must continue at another broker.
