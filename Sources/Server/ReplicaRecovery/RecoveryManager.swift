@@ -6,7 +6,7 @@ package import Replicas
 package final class RecoveryManager: CorruptionListener {
     package let deletedLogs: DeletedLogRestorer
     private let replicaManager: ReplicaManager
-    private var cleaner: LogCleaner?
+    package private(set) var cleaner: LogCleaner?
     private var scrubber: LogScrubber?
 
     package init(_ replicaManager: ReplicaManager) {

@@ -5,6 +5,7 @@ package import LogManager
 package import Metadata
 internal import Mirroring
 package import Model
+internal import Ports
 internal import ReplicaRecovery
 internal import Replicas
 package import Replication
@@ -100,7 +101,12 @@ extension Shard: MetadataListener {
 
     package func replaceImage(with image: MetadataImage) { context.image = image }
 
-    package func beginHandover(_ done: @escaping () -> Void) { appender.beginHandover(done) }
+    package func beginHandover(_ done: @escaping () -> Void) {
+        guard let cleaner = recoveryManager.cleaner else { return appender.beginHandover(done) }
+        cleaner.removeObsoleteBatches(since: context.loop.now) { [appender] in
+            appender.beginHandover(done)
+        }
+    }
 
     package func snapshotLoaded() { replicaManager.placement.mustReconcile = true }
 

@@ -32,7 +32,7 @@ public struct LogToClean: Hashable, Sendable {
     /// How long the oldest uncompacted record is overdue under `max.compaction.lag.ms`.
     public let overdue: Duration
     /// True if the compaction would remove an obsolete batch. The dirty section may then be empty.
-    var hasObsoleteBatch = false
+    public let hasObsoleteBatch: Bool
 
     /// Returns true if the dirty ratio, the maximum compaction lag or an obsolete batch requires a compaction now.
     public func isDue(_ rules: CleanerConfig) -> Bool {

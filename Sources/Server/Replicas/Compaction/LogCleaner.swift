@@ -73,6 +73,26 @@ package final class LogCleaner {
         }
     }
 
+    /// The maximum time for which `removeObsoleteBatches` delays a controlled shutdown.
+    private static let shutdownWaitMax = Duration.seconds(5)
+
+    /// Compacts the logs that have obsolete batches before a controlled shutdown, because Apache Kafka may start on
+    /// these logs next. Calls `done` when no such compaction is possible any more, or after `shutdownWaitMax`.
+    package func removeObsoleteBatches(since start: Instant, _ done: @escaping () -> Void) {
+        guard context.node.configuration.settings.flag("log.cleaner.enable"),
+            context.loop.now - start < Self.shutdownWaitMax,
+            runs.values.contains(where: \.dirtiness.hasObsoleteBatch)
+                || replicaManager.partitionsInOrder.contains(where: {
+                    measureDirtiness(of: $0)?.hasObsoleteBatch == true
+                })
+        else { return done() }
+        for directory in replicaManager.storage.directories { cleanDirtiestLog(in: directory) }
+        guard !runs.isEmpty else { return done() }
+        context.loop.scheduleTimer(at: context.loop.now + Self.backoffMin) { [self] in
+            removeObsoleteBatches(since: start, done)
+        }
+    }
+
     // MARK: Selecting a log
 
     private func cleanDirtiestLog(in directory: LogDirectoryHandle) {
@@ -100,9 +120,10 @@ package final class LogCleaner {
         begin(best.partition, best.dirtiness)
     }
 
-    /// Orders logs by how overdue their compaction is, then by dirty ratio.
+    /// Puts logs with obsolete batches first. Orders the logs by how overdue their compaction is, then by dirty ratio.
     private static func isMoreUrgent(_ a: LogToClean, than b: LogToClean) -> Bool {
-        (a.overdue, a.ratio) > (b.overdue, b.ratio)
+        guard a.hasObsoleteBatch == b.hasObsoleteBatch else { return a.hasObsoleteBatch }
+        return (a.overdue, a.ratio) > (b.overdue, b.ratio)
     }
 
     private func measureDirtiness(of partition: Partition) -> LogToClean? {
