@@ -31,13 +31,13 @@ class OneBroker(RemedyCase):
         # The journal would repair the damage that the tests cause.
         return Cluster(1, **SMALL, log_journal_bytes=0, metadata_max_idle_interval_ms=0)
 
-    def damage_first_segment(self, topic, damage):
-        """Creates a topic and damages its first segment. Returns the segment's path and the path of a backup."""
+    def damage_second_segment(self, topic, damage):
+        """Creates a topic and damages its second segment. Returns the segment's path and the path of a backup."""
         self.create(topic, "1", f"segment.bytes={MIB}")
         for record in LARGE_RECORDS:
             self.write(topic, [record])
         self.nodes[1].terminate(TIMEOUT)
-        path = segments(self.nodes[1], topic)[0]
+        path = segments(self.nodes[1], topic)[1]
         backup = shutil.copy(path, self.cluster.directory)
         damage(path)
         self.start(1)
@@ -56,7 +56,7 @@ class OneBroker(RemedyCase):
 
     @ends("missing-records", "reads-failing")
     def test_restoring_a_deleted_segment_file_restores_its_records(self):
-        path, backup = self.damage_first_segment("deleted", os.remove)
+        path, backup = self.damage_second_segment("deleted", os.remove)
         self.keep_reading("deleted")
 
         def restore(explanation):
@@ -68,7 +68,7 @@ class OneBroker(RemedyCase):
 
     @ends("corrupt-records")
     def test_restoring_a_corrupt_segment_file_restores_its_records(self):
-        path, backup = self.damage_first_segment("corrupt", flip)
+        path, backup = self.damage_second_segment("corrupt", flip)
         self.restart(1, log_scrub_interval_ms=500, log_scrub_io_max_bytes_per_second=100 * MIB)
         self.follow("restore the segment files", by=lambda: self.restore(backup, path))
         self.assert_records("corrupt", LARGE_RECORDS)
@@ -76,9 +76,10 @@ class OneBroker(RemedyCase):
 
     @ends("missing-records")
     def test_accepting_the_loss_of_a_segment_keeps_the_other_records(self):
-        self.damage_first_segment("accepted", os.remove)
+        path, _ = self.damage_second_segment("accepted", os.remove)
         node = self.nodes[1]
-        first_remaining = int(pathlib.Path(segments(node, "accepted")[-2]).stem)
+        first_missing = int(pathlib.Path(path).stem)
+        first_remaining = int(pathlib.Path(segments(node, "accepted")[-1]).stem)
 
         def confirm(output):
             self.assertIn("add --yes", output)
@@ -86,7 +87,7 @@ class OneBroker(RemedyCase):
             self.start(1)
 
         self.follow("accept the loss", by=node.terminate, then=confirm, discards=True, FILE=node.config)
-        self.assert_records("accepted", LARGE_RECORDS[first_remaining:])
+        self.assert_records("accepted", LARGE_RECORDS[:first_missing] + LARGE_RECORDS[first_remaining:])
         self.keeps_cluster = False
 
     @ends("lost-records")

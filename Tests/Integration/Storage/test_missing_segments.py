@@ -80,6 +80,23 @@ class ThreeReplicas(MissingSegmentsCase):
         wait("the repairs", lambda: all(contents(node) == whole for node in nodes))
         self.assertEqual(read(self.bootstrap, "orders"), list(range(50)))
 
+    def test_only_the_oldest_records_that_all_replicas_have_lost_are_skipped(self):
+        _, node, other = self.begin(3, controllers=1)
+        self.create("orders", "2:3")
+        write(self.bootstrap, "orders", range(40), SIZE)
+        # The replica that stops last leads after the restart, and loses more segments than its follower.
+        for replica, count in (other, 1), (node, 2):
+            replica.terminate()
+            for path in segments(replica)[:count]:
+                remove_with_indexes(path)
+        restart(node)
+        wait("the first repair", lambda: "segmentRepairFailed" in node.tail(100_000))
+        self.assertNotIn("recordsDeleted", node.tail(100_000))
+        restart(other)
+        wait("the report", lambda: "[lost-records]" in self.admin("doctor", check=False).stdout)
+        wait("the repair", lambda: "segmentRepaired" in node.tail(100_000))
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(10, 40)))
+
     def test_a_segment_that_is_deleted_under_a_running_leader_is_repaired_when_it_is_read(self):
         _, node, _, _ = self.begin(4, controllers=1)
         self.create("orders", "2:3:4")
@@ -229,7 +246,7 @@ class OneReplica(MissingSegmentsCase):
         self.assertEqual(refused.returncode, 1)
         self.assertIn("as the user with ID 65534", refused.stderr)
 
-    def test_a_lost_first_segment_is_reported_until_its_records_are_deleted(self):
+    def test_a_lost_first_segment_is_reported_and_the_remaining_records_are_served(self):
         [node] = self.begin(1, **NO_CHECKPOINTS)
         self.create("orders", "1")
         write(self.bootstrap, "orders", range(40), SIZE)
@@ -249,11 +266,12 @@ class OneReplica(MissingSegmentsCase):
         node.terminate()
         os.remove(segments(node)[0])
         restart(node)
-        wait("the report", lambda: "orders-0 offsets 10 to 19" in self.status())
-        delete_records(20)
-        self.wait_until_healthy()
-        self.assertEqual(damaged_segments(node), "0")
-        self.assertEqual(read(self.bootstrap, "orders"), list(range(20, 40)))
+        for _ in range(2):
+            self.assertEqual(read(self.bootstrap, "orders"), list(range(20, 40)))
+            wait("the report", lambda: "[lost-records]" in self.admin("doctor", check=False).stdout)
+            wait("the metric", lambda: damaged_segments(node) == "0")
+            node.kill()
+            restart(node)
 
     def test_the_loss_of_the_newest_segments_is_reported_without_a_checkpoint(self):
         [node] = self.begin(1, **NO_CHECKPOINTS)

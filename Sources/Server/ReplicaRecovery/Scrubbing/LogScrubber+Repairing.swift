@@ -143,6 +143,7 @@ extension LogScrubber {
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         _ outcome: SegmentRepair.Outcome, isFirstReport: Bool
     ) {
+        let missingEnds = run.repair?.missingEnds ?? [:]
         run.repair = nil
         let partition = run.partition
         switch outcome {
@@ -163,6 +164,8 @@ extension LogScrubber {
             // The leader changed during the repair, so another attempt may succeed.
             if run.leaderEpoch != partition.assigned.leaderEpoch {
                 partition.retryUnrepairedRanges()
+            } else {
+                partition.skipMissingLogStart(missingEnds: missingEnds)
             }
         case .closed:
             if partition.log.containsSegment(run.scan) {

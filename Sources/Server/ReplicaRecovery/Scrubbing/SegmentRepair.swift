@@ -49,6 +49,8 @@ final class SegmentRepair {
     private var retryDeadline: Instant?
     /// The reason why the repair could not use the batches from the most recently tried replica.
     private var mismatch: Mismatch?
+    /// The end of the missing records at the log start offset, for each replica that has reported such records.
+    private(set) var missingEnds: [BrokerID: Offset] = [:]
     private let completion: (Outcome) -> Void
 
     init(
@@ -143,6 +145,9 @@ final class SegmentRepair {
             case .failure(let rejection) where rejection.isRetriable:
                 self?.retryLater(replica, rejection.cause, from: offset)
             case .failure(let rejection):
+                if let self, offset == partition.log.logStartOffset {
+                    missingEnds[replica] = rejection.missingEnd
+                }
                 self?.dropSource(by: replica, rejection.cause, from: offset)
             }
         }

@@ -146,7 +146,7 @@ extension Partition {
         if case .follower(let id, _) = reader, isOverReplicationQuota(for: id) { return result }
         let corruptRange = firstCorruptRange(from: target.fetchOffset, for: reader)
         if let corruptRange, corruptRange.from <= target.fetchOffset {
-            return .damagedRecords(isUnrepaired: corruptRange.isUnrepaired)
+            return damagedResult(corruptRange, at: target.fetchOffset, for: reader)
         }
         let bound = max(result.readableEnd, min(target.logCopy?.end ?? .none, log.logEndOffset))
         let end = min(bound, corruptRange?.from ?? bound)
@@ -182,6 +182,18 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Returns the result of a read of damaged records. If the records are missing and the reader is the leader, the
+    /// result's log start offset is the end of the missing records (see `skipMissingLogStart`).
+    private func damagedResult(_ range: CorruptRange, at offset: Offset, for reader: FetchClient)
+        -> FetchPartitionResult
+    {
+        var result = FetchPartitionResult.damagedRecords(isUnrepaired: range.isUnrepaired)
+        if follower != nil, reader.isFollower {
+            result.logStartOffset = endOfMissingRecords(at: offset) ?? .none
+        }
+        return result
     }
 
     private func readSlice(

@@ -244,7 +244,7 @@ extension Partition {
     /// for an operator. This entry only describes the loss, and contains no records.
     ///
     /// - Parameter stored: Called on this event loop once the entry is durable.
-    private func reportLostRecords(
+    func reportLostRecords(
         _ reason: SetAsideReason, offsets: Range<Offset>?, stored: @escaping () -> Void
     ) {
         let stored = LoopBound(stored, on: context.loop)

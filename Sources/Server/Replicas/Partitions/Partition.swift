@@ -52,9 +52,9 @@ package final class Partition {
 
     var produceWaiters: [DelayedProduce] = []
     var deletionWaiters: [DelayedDeleteRecords] = []
-    /// The offset to which this leader still has to advance its log start offset. The value is set after an unclean
-    /// election, if a follower has a higher log start offset than the leader. The leader advances its log start offset
-    /// in steps, because that offset must not exceed the high watermark.
+    /// The offset to which this leader still has to advance its log start offset. The value is set if a follower has a
+    /// higher log start offset after an unclean election, or if all replicas have lost their oldest segments. The
+    /// leader advances its log start offset in steps, because that offset must not exceed the high watermark.
     var pendingLogStart: Offset?
     var fetchWatches = PartitionWatchers()
     /// The end of the last batch that was appended with `acks=0` or `acks=1` while this replica has been the leader.

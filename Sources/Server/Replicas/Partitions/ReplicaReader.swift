@@ -20,19 +20,23 @@ package final class ReplicaReader {
         package let isRetriable: Bool
         /// The error code of the replica's response, if the response had an error.
         private(set) var error: ErrorCode?
+        /// The end of the records that a follower lacks from the fetch offset on, if it has lost their segments.
+        package private(set) var missingEnd: Offset?
 
         init(_ cause: String, isRetriable: Bool = false) {
             self.cause = cause
             self.isRetriable = isRetriable
         }
 
-        init(_ error: ErrorCode) {
+        init(_ error: ErrorCode, logStartOffset: Offset) {
             let retriable: [ErrorCode] = [
                 .unknownLeaderEpoch, .fencedLeaderEpoch, .notLeaderOrFollower, .unknownTopicId,
                 .unknownTopicOrPartition, .replicaNotAvailable,
             ]
             self.init(error.name, isRetriable: retriable.contains(error))
             self.error = error
+            let isDamaged = error == .corruptMessage || error == .kafkaStorageError
+            if isDamaged, logStartOffset > .zero { missingEnd = logStartOffset }
         }
     }
 
@@ -151,7 +155,10 @@ package final class ReplicaReader {
         case .success(let response):
             let partitionData = response.responses.first?.partitions.first
             let error = partitionData?.errorCode ?? response.errorCode
-            guard error == .none else { return .failure(FetchFailure(error)) }
+            guard error == .none else {
+                let start = Offset(partitionData?.logStartOffset ?? -1)
+                return .failure(FetchFailure(error, logStartOffset: start))
+            }
             guard let partitionData else {
                 return .failure(FetchFailure("the response omits the partition"))
             }
