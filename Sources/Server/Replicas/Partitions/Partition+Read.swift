@@ -267,9 +267,14 @@ extension Partition {
         }
         // Return no offsets with the error: an out-of-range offset may be valid in another replica's log.
         let code = errorCode(reading: error)
-        return .failure(
+        var result = FetchPartitionResult.failure(
             code == .offsetOutOfRange && mayBeReplaced(for: reader, at: offset)
                 ? .notLeaderOrFollower : code)
+        // The exception is a leader that repairs its log. It needs the end of the records that this follower lacks.
+        if follower != nil, reader.isFollower, offset < log.earliestOffset {
+            result.logStartOffset = log.earliestOffset
+        }
+        return result
     }
 
     /// Returns true if this leader may have been replaced without knowing it, for example during a process pause. It
