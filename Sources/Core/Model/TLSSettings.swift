@@ -19,6 +19,16 @@ public struct TLSSettings: Hashable, Sendable {
         case required
     }
 
+    /// The side that an endpoint takes in handshakes. The role determines which certificates the endpoint can use.
+    package enum Role: Hashable, Sendable {
+        case client
+        case server
+        /// The server of the controller quorum's listener, and a client of the other controllers if there are any.
+        case controller
+        /// The server of the inter-broker listener, and a client of the other brokers.
+        case interBroker
+    }
+
     public enum Version: String, Hashable, Sendable, CaseIterable {
         case tls12 = "TLSv1.2"
         case tls13 = "TLSv1.3"
@@ -30,6 +40,7 @@ public struct TLSSettings: Hashable, Sendable {
     public var keyPassword: String?
     /// The trust store, or nil to use the system's certificate authorities.
     public var trustStore: Store?
+    package var role = Role.client
     public var clientCertificate = ClientCertificate.none
     public var versions = Set(Version.allCases)
     /// Standard cipher suite names (`TLS_AES_256_GCM_SHA384`) in order of preference. Empty uses the library's

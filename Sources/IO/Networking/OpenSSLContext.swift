@@ -52,7 +52,8 @@ final class OpenSSLContext: TLSContext {
             guard next.content != previous.content || settings != previous.settings else {
                 return .unchanged
             }
-            try next.validateReplacement(after: previous)
+            try next.validateReplacement(
+                after: previous, isStoredChange: !validateOnly && settings != previous.settings)
             if !validateOnly { current.withLock { $0 = next } }
             return .reloaded
         } catch {
@@ -134,17 +135,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
             expiresAt = Timestamp(validity.end * 1_000)
             lifetime = .seconds(max(validity.lifetime, 0))
         }
-        if settings.verifiesOwnCertificate, unsafe ctls_verify_own_certificate(context) == 0 {
-            if let expiresAt, expiresAt <= SystemClock.wall() {
-                throw TLSError(
-                    "ssl.keystore: this node's certificate, or a certificate that has signed it, has expired. Write "
-                        + "a renewed certificate to the key store. The node's data is intact.")
-            }
-            throw TLSError(
-                "ssl.truststore: the trust store does not trust this node's own certificate, so "
-                    + "nodes with these settings would reject each other. Add the CA that signed "
-                    + "the certificate to the trust store.")
-        }
+        if settings.verifiesOwnCertificate { try validateOwnCertificate() }
     }
 
     deinit { unsafe ctls_free_context(context) }
@@ -221,39 +212,14 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         }
     }
 
-    // MARK: Reloading
+    // MARK: Properties
 
-    private func isValid(at now: Timestamp) -> Bool {
-        guard let validFrom, let expiresAt else { return true }
-        return validFrom <= now && now < expiresAt
-    }
-
-    /// Checks that the new certificate can replace the previous certificate without being rejected by peers. The new
-    /// certificate must be valid now, and must keep the subject and the alternative names (KIP-226, KIP-978).
-    func validateReplacement(after previous: TLSConfigSnapshot) throws(TLSError) {
-        guard (settings.keyStore == nil) == (previous.settings.keyStore == nil) else {
-            throw TLSError("ssl.keystore: a key store cannot be added or removed at run time")
-        }
-        guard settings.keyStore != nil else { return }
-        let now = SystemClock.wall()
-        guard isValid(at: now) || !previous.isValid(at: now) else {
-            throw TLSError(
-                "ssl.keystore: the new certificate has expired or is not valid yet. Check the dates of its "
-                    + "chain, and this machine's clock.")
-        }
-        if !settings.allowsDNChanges,
-            unsafe ctls_has_same_subject(context, previous.context) == 0
-        {
-            throw TLSError(
-                "ssl.keystore: the certificate's subject would change from "
-                    + "\(previous.subject ?? "(none)") to \(subject ?? "(none)"). "
-                    + "Set ssl.allow.dn.changes=true to allow this.")
-        }
-        if !settings.allowsSANChanges, unsafe ctls_retains_alt_names(context, previous.context) == 0
-        {
-            throw TLSError(
-                "ssl.keystore: the new certificate lacks subject alternative names (SANs) of the "
-                    + "current one. Set ssl.allow.san.changes=true to allow this.")
+    /// The value of `ssl.client.auth` as a constant of CTLS.
+    var clientAuthMode: Int32 {
+        switch settings.clientCertificate {
+        case .none: Int32(CTLS_CLIENT_AUTH_NONE)
+        case .requested: Int32(CTLS_CLIENT_AUTH_REQUESTED)
+        case .required: Int32(CTLS_CLIENT_AUTH_REQUIRED)
         }
     }
 

@@ -23,15 +23,17 @@ public struct PEMCredentials: Sendable {
         try self.init(TLSStoreWatcher.shared.latestValidSnapshot(of: settings))
     }
 
-    /// Reads the key store and the trust store that `settings` names, and watches the files of both stores. The
-    /// watching continues for as long as the caller keeps the returned `watch`.
+    /// Reads the key store and the trust store of a server, and watches the files of both stores. The watching
+    /// continues for as long as the caller keeps the returned `watch`.
     ///
     /// - Parameter renewed: Called whenever the files have been replaced. The call can happen on any thread.
     public static func watching(
         _ settings: TLSSettings,
         renewed: @escaping @Sendable (Result<PEMCredentials, TLSError>) -> Void
     ) throws(TLSError) -> (current: PEMCredentials, watch: any TLSContext) {
-        let context = try OpenSSLContext(settings.allowingNameChanges)
+        var settings = settings.allowingNameChanges
+        settings.role = .server
+        let context = try OpenSSLContext(settings)
         let current = try PEMCredentials(context.loaded)
         context.watchStores { [weak context] result in
             if case .rejected(let error) = result { return renewed(.failure(error)) }

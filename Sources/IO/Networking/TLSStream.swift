@@ -33,14 +33,8 @@ final class TLSStream: @unchecked Sendable {
         let handle: OpaquePointer?
         switch role {
         case .server:
-            let clientAuthMode =
-                switch loaded.settings.clientCertificate {
-                case .none: CTLS_CLIENT_AUTH_NONE
-                case .requested: CTLS_CLIENT_AUTH_REQUESTED
-                case .required: CTLS_CLIENT_AUTH_REQUIRED
-                }
             unsafe handle = unsafe ctls_make_server_stream(
-                loaded.context, socket, Int32(clientAuthMode))
+                loaded.context, socket, loaded.clientAuthMode)
             isServer = true
         case .client(let host):
             let isAddress = InternetAddress.isNumericAddress(host)

@@ -278,6 +278,13 @@ int ctls_verify_own_certificate(ctls_context *context) {
     return is_trusted;
 }
 
+int ctls_has_key_usage(const ctls_context *context, int is_server) {
+    X509 *leaf = SSL_CTX_get0_certificate(context);
+    // TLS 1.3 and ECDHE sign with the key. Java requires that key usage, although OpenSSL's purposes do not.
+    return leaf && X509_check_purpose(leaf, is_server ? X509_PURPOSE_SSL_SERVER : X509_PURPOSE_SSL_CLIENT, 0) == 1 &&
+           (X509_get_key_usage(leaf) & KU_DIGITAL_SIGNATURE);
+}
+
 static int64_t seconds_of(const ASN1_TIME *time) {
     struct tm date;
     // An end of validity that cannot be parsed fails every handshake, so it counts as expired.

@@ -15,14 +15,22 @@ static SSL *attach(SSL_CTX *context, int socket) {
     return NULL;
 }
 
-ctls_stream *ctls_make_server_stream(ctls_context *context, int socket, int client_auth) {
-    SSL *stream = attach(context, socket);
-    if (!stream) return NULL;
+static void become_server(SSL *stream, int client_auth) {
     int mode = SSL_VERIFY_NONE;
     if (client_auth >= CTLS_CLIENT_AUTH_REQUESTED) mode |= SSL_VERIFY_PEER;
     if (client_auth >= CTLS_CLIENT_AUTH_REQUIRED) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_set_verify(stream, mode, NULL);
     SSL_set_accept_state(stream);
+}
+
+static void become_client(SSL *stream) {
+    SSL_set_verify(stream, SSL_VERIFY_PEER, NULL);
+    SSL_set_connect_state(stream);
+}
+
+ctls_stream *ctls_make_server_stream(ctls_context *context, int socket, int client_auth) {
+    SSL *stream = attach(context, socket);
+    if (stream) become_server(stream, client_auth);
     return stream;
 }
 
@@ -30,8 +38,7 @@ ctls_stream *ctls_make_client_stream(
     ctls_context *context, int socket, const char *host, int is_address, int verifies_host) {
     SSL *stream = attach(context, socket);
     if (!stream) return NULL;
-    SSL_set_verify(stream, SSL_VERIFY_PEER, NULL);
-    SSL_set_connect_state(stream);
+    become_client(stream);
     int is_ready = 1;
     if (verifies_host) {
         SSL_set_hostflags(stream, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
@@ -69,6 +76,46 @@ struct ctls_result ctls_handshake(ctls_stream *stream) {
     int status = SSL_do_handshake(stream);
     if (status == 1) return (struct ctls_result){0, CTLS_OK, 0};
     return classify_failure(stream, status, 0);
+}
+
+/// The maximum number of turns of each side in a trial handshake. A turn sends up to 17 KiB.
+enum { TRIAL_TURNS_MAX = 64 };
+
+/// Continues the handshakes of two connected streams in turn, until both are complete or one fails.
+static int complete_handshakes(SSL *streams[2], char **cause) {
+    char text[256] = "the handshake does not end";
+    int complete_count = 0;
+    for (int turn = 0; turn < 2 * TRIAL_TURNS_MAX; turn++) {
+        int state = ctls_handshake(streams[turn % 2]).state;
+        complete_count = state == CTLS_OK ? complete_count + 1 : 0;
+        if (complete_count == 2) return 1;
+        if (state != CTLS_OK && state != CTLS_WANTS_READ && state != CTLS_WANTS_WRITE) {
+            ctls_failure_cause(streams[turn % 2], text, sizeof text);
+            break;
+        }
+    }
+    *cause = strdup(text);
+    return 0;
+}
+
+int ctls_try_handshake(ctls_context *client_context, ctls_context *server_context, int client_auth, char **cause) {
+    *cause = NULL;
+    SSL *client = SSL_new(client_context), *server = SSL_new(server_context);
+    BIO *client_end = NULL, *server_end = NULL;
+    int is_complete = 0;
+    if (client && server && BIO_new_bio_pair(&client_end, 0, &server_end, 0)) {
+        SSL_set_bio(client, client_end, client_end);
+        SSL_set_bio(server, server_end, server_end);
+        become_client(client);
+        become_server(server, client_auth);
+        // The client reads nothing after its handshake, so session tickets could block the server.
+        SSL_set_num_tickets(server, 0);
+        is_complete = complete_handshakes((SSL *[]){client, server}, cause);
+    }
+    SSL_free(client);
+    SSL_free(server);
+    ERR_clear_error();
+    return is_complete;
 }
 
 struct ctls_result ctls_read(ctls_stream *stream, const struct iovec *parts, int count) {

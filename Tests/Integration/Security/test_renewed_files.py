@@ -27,9 +27,9 @@ class RenewedFiles(unittest.TestCase):
     def wait_for_event(self, event, count=1):
         eventually(lambda: pathlib.Path(self.node.log).read_text().count(event) >= count, event)
 
-    def mount_secret(self, version, days=30):
+    def mount_secret(self, version, **options):
         """Writes a new certificate as the kubelet does, by switching a symbolic link, and returns the certificate."""
-        self.certificates.make("node-1", days=days)
+        self.certificates.make("node-1", **options)
         secret = self.directory / "secret"
         (secret / version).mkdir(parents=True)
         for suffix in "key", "crt":
@@ -70,6 +70,11 @@ class RenewedFiles(unittest.TestCase):
 
         self.mount_secret("expired", days=0)
         self.wait_for_event("the new certificate has expired or is not valid yet")
+        self.assertEqual(self.presented(), {second})
+
+        self.mount_secret("for-clients", usage="clientAuth")
+        self.wait_for_event('listener=SSL cause="ssl.keystore: a trial handshake failed')
+        self.wait_for_event('listener=HTTPS cause="ssl.keystore: peers would reject the key usage')
         self.assertEqual(self.presented(), {second})
 
         third = self.mount_secret("third")

@@ -139,6 +139,9 @@ class Nodes(TlsCase):
         rejected = self.tool("configs", *alter, check=False)
         self.assertNotEqual(rejected.returncode, 0)
         self.assertIn("ssl.allow.dn.changes", rejected.stdout + rejected.stderr)
+        self.certificates.make("node-1", usage="serverAuth")
+        rejected = self.tool("configs", *alter, check=False)
+        self.assertIn("trial handshake failed", rejected.stdout + rejected.stderr)
         with open(self.certificates.path("node-1.pem"), "w") as file:
             file.write("nothing")
         self.assertNotEqual(self.tool("configs", *alter, check=False).returncode, 0)

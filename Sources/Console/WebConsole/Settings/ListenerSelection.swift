@@ -131,7 +131,7 @@ struct ListenerSelection {
         if !endpoint.securityProtocol.usesSASL || tls.clientCertificate != .required {
             (tls.keyStore, tls.keyPassword) = (nil, nil)
         }
-        (tls.clientCertificate, tls.verifiesOwnCertificate) = (.none, false)
+        (tls.role, tls.clientCertificate, tls.verifiesOwnCertificate) = (.client, .none, false)
         tls.trustStore = trustStore ?? tls.trustStore
         return tls
     }

@@ -22,7 +22,13 @@ extension NodeConfiguration {
         let isInterNode =
             listener == interBrokerListener || controllerListenerNames.contains(listener)
         tls.verifiesOwnCertificate = isInterNode && tls.keyStore != nil
+        if isBound { tls.role = serverRole(on: listener) }
         return tls
+    }
+
+    private func serverRole(on listener: String) -> TLSSettings.Role {
+        if listener == controllerListenerNames.first { return .controller }
+        return isBroker && listener == interBrokerListener ? .interBroker : .server
     }
 
     /// Whether `ssl.client.auth` is enabled without a listener prefix and does not apply to `listener`.

@@ -40,6 +40,9 @@ int ctls_set_protocol_versions(ctls_context *context, int with_1_2, int with_1_3
 int ctls_set_cipher_suites(ctls_context *context, const char *const *names, int count);
 /// Returns whether the context trusts its own certificate, as peers with the same configuration must.
 int ctls_verify_own_certificate(ctls_context *context);
+/// Returns whether the key usage and the extended key usage of the local certificate allow its use by a TLS server, or
+/// by a TLS client if `is_server` is 0.
+int ctls_has_key_usage(const ctls_context *context, int is_server);
 /// A period of validity, in seconds since 1970.
 typedef struct {
     int64_t start, end;
@@ -112,6 +115,10 @@ ctls_stream *ctls_make_server_stream(ctls_context *context, int socket, int clie
 ctls_stream *ctls_make_client_stream(
     ctls_context *context, int socket, const char *host, int is_address, int verifies_host);
 void ctls_free_stream(ctls_stream *stream);
+
+/// Runs a whole handshake in memory, without host name verification. After a failure, `cause` receives a description,
+/// or null if allocation fails.
+int ctls_try_handshake(ctls_context *client_context, ctls_context *server_context, int client_auth, char **cause);
 
 /// Continues the handshake. Returns CTLS_OK when it is complete.
 struct ctls_result ctls_handshake(ctls_stream *stream);

@@ -37,8 +37,11 @@ class Certificates:
     def openssl(self, *arguments):
         subprocess.run(["openssl", *arguments], check=True, capture_output=True, timeout=30)
 
-    def make(self, name, subject=None, names=NAMES, days=30):
-        """Generates a key and signs its certificate. Returns the path of the PEM file that holds both."""
+    def make(self, name, subject=None, names=NAMES, days=30, usage=None):
+        """Generates a key and signs its certificate. Returns the path of the PEM file that holds both.
+
+        `usage` is the certificate's extended key usage, such as `serverAuth`. By default, every usage is allowed.
+        """
         request, certificate = self.path(f"{name}.csr"), self.path(f"{name}.crt")
         self.openssl(
             "req",
@@ -47,6 +50,7 @@ class Certificates:
             subject or f"/O=Example/CN={name}",
             "-addext",
             f"subjectAltName={names}",
+            *(["-addext", f"extendedKeyUsage={usage}"] if usage else []),
             "-keyout",
             self.path(f"{name}.key"),
             "-out",

@@ -108,11 +108,11 @@ struct TLSSettingsTests {
         let inside = try node.tlsSettings(of: "INSIDE")
         #expect(inside.keyStore == .pkcs12File("/k", password: "a"))
         #expect(inside.clientCertificate == .required)
-        #expect(inside.verifiesOwnCertificate)
+        #expect(inside.verifiesOwnCertificate && inside.role == .interBroker)
         let outside = try node.tlsSettings(of: "OUTSIDE")
         #expect(outside.keyStore == .pkcs12File("/o", password: "a"))
         #expect(outside.clientCertificate == .none)
-        #expect(!outside.verifiesOwnCertificate)
+        #expect(!outside.verifiesOwnCertificate && outside.role == .server)
 
         var changed = node.settings
         let own = ["listener.name.outside.ssl.keystore.location": "/new"]

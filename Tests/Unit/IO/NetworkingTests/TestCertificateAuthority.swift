@@ -8,10 +8,10 @@ final class TestCertificateAuthority: Sendable {
     let path = "/tmp/martlet-tls-\(LinuxEntropy().next())"
     var authority: TLSSettings.Store { .pemFile("\(path)/ca.pem", password: nil) }
 
-    init() throws {
+    init(name: String = "Authority") throws {
         try LinuxFileSystem().createDirectory(path, withParents: true)
         try run(
-            "openssl req -x509 \(Self.newKey) -days 30 -keyout ca.key -out ca.pem -subj /CN=Authority"
+            "openssl req -x509 \(Self.newKey) -days 30 -keyout ca.key -out ca.pem -subj /CN=\(name)"
         )
     }
 
@@ -28,16 +28,18 @@ final class TestCertificateAuthority: Sendable {
     }
 
     /// Generates `name.pem`, which contains a private key and its signed certificate.
+    ///
+    /// - Parameter usage: A further extension, such as `extendedKeyUsage=serverAuth`.
     @discardableResult
     func make(
         _ name: String, subject: String = "/O=Example/CN=node",
         names: String = "DNS:localhost,IP:127.0.0.1",
-        days: Int = 30
+        days: Int = 30, usage: String? = nil
     ) throws -> TLSSettings.Store {
         try run(
             """
             openssl req \(Self.newKey) -keyout \(name).key -out \(name).csr -subj '\(subject)' \
-              -addext subjectAltName=\(names) &&
+              -addext subjectAltName=\(names) \(usage.map { "-addext " + $0 } ?? "") &&
             openssl x509 -req -in \(name).csr -CA ca.pem -CAkey ca.key -copy_extensions copyall -days \(days) \
               -out \(name).crt &&
             cat \(name).key \(name).crt > \(name).pem
