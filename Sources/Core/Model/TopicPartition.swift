@@ -23,6 +23,19 @@ public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConver
 extension Identifier {
     /// The name of the topic that stores the metadata of all remote segments (KIP-405).
     package static let remoteLogMetadataTopic: Identifier = "__remote_log_metadata"
+    package static let groupOffsetsTopic: Identifier = "__consumer_offsets"
+    package static let transactionStateTopic: Identifier = "__transaction_state"
+    package static let shareGroupStateTopic: Identifier = "__share_group_state"
+
+    /// Whether this name is that of an internal topic in which brokers look up state by the hash of its key modulo the
+    /// partition count. With another count, the brokers would no longer find the stored state.
+    package var hasFixedPartitionCount: Bool {
+        [
+            .groupOffsetsTopic, .transactionStateTopic, .shareGroupStateTopic,
+            .remoteLogMetadataTopic,
+        ]
+        .contains(self)
+    }
 }
 
 /// A partition, identified by topic id and partition number. The broker uses it as the key of its tables.

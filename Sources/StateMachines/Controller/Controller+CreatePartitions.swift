@@ -64,12 +64,6 @@ extension Controller {
         guard let topic = draft.image.topic(named: growth.topic) else {
             throw ControllerError(.unknownTopicOrPartition)
         }
-        guard growth.topic != .remoteLogMetadataTopic else {
-            throw ControllerError(
-                .policyViolation,
-                "Partitions cannot be added to \(growth.topic), because its partition count determines "
-                    + "which partition has the metadata of each remote segment.")
-        }
         let present = topic.partitionCount
         let added = Int(growth.count) - present
         guard added != 0 else {
@@ -80,6 +74,13 @@ extension Controller {
                 .invalidPartitions,
                 "The topic \(growth.topic) currently has \(present) partition(s); "
                     + "\(growth.count) would not be an increase.")
+        }
+        guard !growth.topic.hasFixedPartitionCount else {
+            throw ControllerError(
+                .policyViolation,
+                "Partitions cannot be added to \(growth.topic). The partition count determines where "
+                    + "brokers look for the state that this topic stores, so they would lose that state. "
+                    + "To spread the topic's load, reassign its partitions.")
         }
         guard draft.records.count + added <= recordsMax else { throw Self.tooManyPartitions }
         // During a reassignment, the replica list also contains the replicas that are being removed.

@@ -2,9 +2,9 @@ public import Model
 
 /// The names of the internal topics in which the coordinators store their state.
 public enum InternalTopics {
-    public static let offsets: Identifier = "__consumer_offsets"
-    public static let transactions: Identifier = "__transaction_state"
-    public static let shareState: Identifier = "__share_group_state"
+    public static let offsets: Identifier = .groupOffsetsTopic
+    public static let transactions: Identifier = .transactionStateTopic
+    public static let shareState: Identifier = .shareGroupStateTopic
 
     public static func contains(_ name: Identifier) -> Bool {
         // Every Produce request calls this function, and the first byte rules out most names.

@@ -183,6 +183,24 @@ struct TopicTests {
                 == .topicDeletionDisabled)
     }
 
+    @Test(
+        arguments: [
+            "__consumer_offsets", "__transaction_state", "__share_group_state",
+            "__remote_log_metadata",
+        ] as [Identifier])
+    func `CreatePartitions is rejected for a topic whose partition count locates stored state`(
+        name: Identifier
+    ) throws {
+        var cluster = ControllerFixture()
+        try cluster.start([1])
+        try cluster.create(name, [[1]])
+        let results = cluster.applyResult(
+            cluster.controller.createPartitions(
+                [PartitionIncrease(topic: name, count: 2)], validateOnly: false))
+        #expect(throws: ControllerError.self) { try results[0].outcome.get() }
+        #expect(cluster.image.topic(named: name)?.partitionCount == 1)
+    }
+
     @Test func `CreatePartitions adds partitions with the topic's existing replication factor`()
         throws
     {
