@@ -8,15 +8,6 @@ package import ServerCore
 internal import Shares
 package import Transactions
 
-extension MetadataImage {
-    /// Returns the partition of an internal topic that `key` maps to, or nil if the topic does not exist yet.
-    package func coordinatorPartition(of key: Identifier, in topic: Identifier) -> PartitionKey? {
-        guard let topic = self.topic(named: topic), topic.partitionCount > 0 else { return nil }
-        return PartitionKey(
-            topic.id, CoordinatorPartitioner.partition(of: key, among: topic.partitionCount))
-    }
-}
-
 /// The group, transaction and share coordinators of one shard, and the routing of requests to the shard that hosts a
 /// coordinator.
 package final class CoordinatorManager: TransactionCoordinatorClient {
@@ -231,7 +222,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         _ body: @escaping @Sendable (Target) -> Void,
         _ find: @escaping @Sendable (CoordinatorManager, PartitionKey) -> Target?
     ) {
-        guard let partitionKey = context.image.coordinatorPartition(of: key, in: topic) else {
+        guard let partitionKey = context.coordinatorPartition(of: key, in: topic) else {
             onRejection(.notCoordinator)
             return
         }

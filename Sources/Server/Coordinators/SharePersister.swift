@@ -74,7 +74,7 @@ package final class SharePersister {
         guard !pending.isDone else { return }
         var leaders: [BrokerID: [Int]] = [:]
         for index in indices {
-            let place = context.image.coordinatorPartition(
+            let place = context.coordinatorPartition(
                 of: pending.parts[index].key.coordinatorKey, in: InternalTopics.shareState)
             let leader = place.flatMap { context.image.partition($0)?.leader }
             leaders[leader ?? .none, default: []].append(index)

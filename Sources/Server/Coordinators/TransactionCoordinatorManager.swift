@@ -72,7 +72,7 @@ package final class TransactionCoordinatorManager {
     ) {
         precondition(request.partitions.count == 1, "a leader verifies one partition at a time")
         guard
-            let partitionKey = context.image.coordinatorPartition(
+            let partitionKey = context.coordinatorPartition(
                 of: request.id, in: InternalTopics.transactions),
             let leader = context.image.partition(partitionKey)?.leader
         else {

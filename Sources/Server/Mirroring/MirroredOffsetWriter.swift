@@ -108,7 +108,7 @@ final class MirroredOffsetWriter {
         in pass: Pass
     ) {
         let id = group.groupID
-        guard let key = context.image.coordinatorPartition(of: id, in: InternalTopics.offsets),
+        guard let key = context.coordinatorPartition(of: id, in: InternalTopics.offsets),
             coordinatorEpochs[key] != nil,
             let coordinator = coordinatorManager.groupCoordinators[key]
         else { return }

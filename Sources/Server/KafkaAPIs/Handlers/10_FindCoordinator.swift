@@ -62,7 +62,7 @@ enum FindCoordinatorHandler {
     private static func leader(of key: Identifier, in topic: Identifier, _ shard: Shard)
         -> BrokerID?
     {
-        shard.context.image.coordinatorPartition(of: key, in: topic).flatMap {
+        shard.context.coordinatorPartition(of: key, in: topic).flatMap {
             shard.context.image.partition($0)?.leader
         }
     }

@@ -23,7 +23,7 @@ enum AddOffsetsToTxnHandler {
         let shard = scope.shard
         shard.topicWaiter.ensureInternalTopic(InternalTopics.offsets) {
             guard
-                let offsetsPartition = shard.context.image.coordinatorPartition(
+                let offsetsPartition = shard.context.coordinatorPartition(
                     of: wire.groupID, in: InternalTopics.offsets)
             else {
                 respond(.coordinatorNotAvailable)

@@ -34,8 +34,11 @@ public final class ShardContext {
         didSet {
             advertisedBrokerLists.removeAll()
             lastResolvedTopic = nil
+            recordCoordinatorTopics()
         }
     }
+    /// The ID of each coordinator topic, with the partition count in the first image that had the topic.
+    private var coordinatorTopics: [Identifier: (id: TopicID, partitionCount: Int)] = [:]
     /// The topic that `topicID(named:)` has most recently found in `image`.
     private var lastResolvedTopic: (name: Identifier, id: TopicID)?
     /// The broker lists that Metadata responses have derived from `image`, at most one for each listener.
@@ -84,6 +87,30 @@ public final class ShardContext {
         guard let id = image.topicID(named: name) else { return nil }
         lastResolvedTopic = (name, id)
         return id
+    }
+
+    /// Returns the partition of a coordinator topic that `key` maps to, or nil if the topic does not exist yet.
+    ///
+    /// A Kafka controller allows added partitions in these topics. Like a Kafka broker, this broker then keeps using
+    /// the previous partition count until it restarts, so the brokers of a mixed cluster agree on each coordinator.
+    public func coordinatorPartition(of key: Identifier, in topic: Identifier) -> PartitionKey? {
+        coordinatorTopics[topic].map {
+            PartitionKey($0.id, CoordinatorPartitioner.partition(of: key, among: $0.partitionCount))
+        }
+    }
+
+    private func recordCoordinatorTopics() {
+        for name in [
+            InternalTopics.offsets, InternalTopics.transactions, InternalTopics.shareState,
+        ] {
+            guard let topic = image.topic(named: name), topic.partitionCount > 0 else {
+                coordinatorTopics[name] = nil
+                continue
+            }
+            if coordinatorTopics[name]?.id != topic.id {
+                coordinatorTopics[name] = (topic.id, topic.partitionCount)
+            }
+        }
     }
 
     /// Replaces the dynamic broker configs with those in `image`.

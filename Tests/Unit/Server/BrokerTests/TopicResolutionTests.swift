@@ -37,4 +37,26 @@ struct TopicResolutionTests {
             #expect(context.topicID(named: "orders") == id)
         }
     }
+
+    @Test func `a key keeps its coordinator partition until the coordinator's topic is recreated`()
+        throws
+    {
+        let context = try VirtualReplica(0).shard.context
+        // The hash of this key is 97.
+        func partition(inTopic id: TopicID, of count: Int32) throws -> Int32? {
+            var image = try image(with: [InternalTopics.offsets: id])
+            for number in 0..<count {
+                var record = PartitionRecord()
+                (record.topicID, record.partitionID) = (id.uuid, number)
+                _ = try image.apply(.partition(record))
+            }
+            context.image = image
+            return context.coordinatorPartition(of: "a", in: InternalTopics.offsets)?.partition
+        }
+        #expect(try partition(inTopic: first, of: 5) == 2)
+        #expect(try partition(inTopic: first, of: 6) == 2)
+        #expect(try partition(inTopic: second, of: 6) == 1)
+        context.image = MetadataImage()
+        #expect(context.coordinatorPartition(of: "a", in: InternalTopics.offsets) == nil)
+    }
 }

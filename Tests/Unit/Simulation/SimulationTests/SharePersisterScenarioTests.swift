@@ -95,8 +95,9 @@ struct SharePersisterScenarioTests {
     private func coordinator(_ fixture: ScenarioFixture, _ topic: UUID) throws -> SimulatedNode {
         let image = try #require(fixture.newest)
         let key: Identifier = "g:\(topic):0"
-        let topicPartition = try #require(
-            image.coordinatorPartition(of: key, in: InternalTopics.shareState))
+        let state = try #require(image.topic(named: InternalTopics.shareState))
+        let topicPartition = PartitionKey(
+            state.id, CoordinatorPartitioner.partition(of: key, among: state.partitionCount))
         let leader = try #require(image.partition(topicPartition)?.leader)
         return try #require(fixture.cluster.nodes.first { $0.id == leader })
     }
