@@ -78,7 +78,10 @@ public struct ClientMetricsSubscription: Sendable {
                 message: "Illegal client matching pattern: \(entry). \(reason)")
         }
         // The entry contains no comma, so the list parser only trims the whitespace around each part.
-        let parts = entry.split(separator: "=").map { SettingKind.entries(String($0)).first ?? "" }
+        var parts = entry.split(separator: "=", omittingEmptySubsequences: false)
+            .map { SettingKind.entries(String($0)).first ?? "" }
+        // Java's `split` drops only the empty parts at the end.
+        while parts.last == "" { parts.removeLast() }
         guard parts.count == 2, let selector = Selector(rawValue: parts[0]) else {
             let names = Selector.allCases.map(\.rawValue).joined(separator: ", ")
             throw illegal("Use selector=regex with one of these selectors: \(names).")

@@ -103,7 +103,9 @@ extension Controller {
         }
         // Clients send Int64.max for an unlimited quota. As a Double, that number is rounded up to 2^63.
         let (type, maximum) = isAddress ? ("an Int", Double(Int32.max)) : ("a Long", 0x1p63)
-        guard !limit.isInteger || value == value.rounded() && value <= maximum else {
+        // Kafka tolerates a rounding error of this size.
+        let isWhole = value - value.rounded(.down) <= 1e-6
+        guard !limit.isInteger || isWhole && value <= maximum else {
             throw ControllerError(.invalidRequest, "Configuration \(key) must be \(type) value")
         }
     }

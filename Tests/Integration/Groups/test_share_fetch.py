@@ -56,6 +56,7 @@ class ShareFetch(unittest.TestCase):
         cls.cluster = Cluster(
             1,
             group_share_max_share_sessions=2,
+            group_share_max_size=2,
             share_coordinator_state_topic_replication_factor=1,
             share_coordinator_state_topic_min_isr=1,
             authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -37,7 +37,7 @@ package final class UniqueIDScenario: @unchecked Sendable {
             settings: [
                 "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
                 "group.min.session.timeout.ms=1000", "log.cleaner.backoff.ms=300",
-                "log.cleaner.dedupe.buffer.size=2097152",
+                "log.cleaner.dedupe.buffer.size=4194304",
                 // Compaction stops at the checkpointed recovery point.
                 "log.flush.offset.checkpoint.interval.ms=300",
             ])

@@ -4,21 +4,17 @@ extension NodeConfiguration.NodeConfigurationParser {
     /// Validates the constraints between settings that are each valid individually.
     mutating func checkCrossSettingConstraints() {
         checkBrokerSessionTimeout()
-        for (lesser, greater) in Self.ordered {
-            guard !wasRejected(lesser), !wasRejected(greater) else { continue }
-            let most = settings.int(greater)
-            if settings.int(lesser) > most {
-                let blamed = settings.fromFile[lesser] == nil ? greater : lesser
-                let bound =
-                    blamed == lesser
-                    ? "at most \(greater), \(most)" : "at least \(lesser), \(settings.int(lesser))"
-                reject(blamed, allowed: bound)
-            }
+        checkOrder(Self.ordered, isStrict: false)
+        checkOrder(Self.strictlyOrdered, isStrict: true)
+        if settings.int("connections.max.idle.ms") >= 0 {
+            let delay = "connection.failed.authentication.delay.ms"
+            checkOrder([(delay, "connections.max.idle.ms")], isStrict: true)
         }
-        for name in ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] {
-            if let text = settings.fromFile[name], let value = Int(text), value == 0 || value < -1 {
-                reject(name, allowed: "more than 0, or -1 for no limit")
-            }
+        problems += settings.startupConflicts.map(\.error).filter { !wasRejected($0.name) }
+        checkSynonyms()
+        let protocols = "group.coordinator.rebalance.protocols"
+        if !settings.list(protocols).contains("classic") {
+            reject(protocols, allowed: "a list that includes classic")
         }
         let queued = settings.int("queued.max.request.bytes")
         if queued > 0, queued < settings.int("socket.request.max.bytes") {
@@ -43,11 +39,39 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
     }
 
+    private mutating func checkOrder(_ pairs: [(String, String)], isStrict: Bool) {
+        for (lesser, greater) in pairs where !wasRejected(lesser) && !wasRejected(greater) {
+            let (least, most) = (settings.int(lesser), settings.int(greater))
+            guard isStrict ? least >= most : least > most else { continue }
+            if settings.fromFile[lesser] != nil {
+                reject(lesser, allowed: "\(isStrict ? "less than" : "at most") \(greater), \(most)")
+            } else {
+                reject(
+                    greater, allowed: "\(isStrict ? "more than" : "at least") \(lesser), \(least)")
+            }
+        }
+    }
+
+    /// Checks that a synonym that supplies the value of a setting is within the range of that setting. For example,
+    /// `log.retention.hours` must not be 0 unless `log.retention.ms` takes precedence.
+    private mutating func checkSynonyms() {
+        for name in ["log.retention.ms", "log.flush.interval.ms"] where !wasRejected(name) {
+            guard let resolved = settings.resolve(name), let source = resolved.synonyms.first,
+                resolved.value.flatMap(resolved.setting.canonical) == nil
+            else { continue }
+            reject(source.name, allowed: resolved.setting.rule.allowed ?? "valid")
+        }
+    }
+
+    /// Pairs of settings in which the first value must be less than the second.
+    private static let strictlyOrdered = ["consumer", "share", "streams"].map {
+        ("group.\($0).heartbeat.interval.ms", "group.\($0).session.timeout.ms")
+    }
+
     /// Pairs of settings in which the first value must not exceed the second.
     private static let ordered = [
         ("replica.fetch.wait.max.ms", "replica.socket.timeout.ms"),
         ("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
-        ("group.min.session.timeout.ms", "group.max.session.timeout.ms"),
         ("group.consumer.min.heartbeat.interval.ms", "group.consumer.heartbeat.interval.ms"),
         ("group.consumer.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"),
         ("group.consumer.min.session.timeout.ms", "group.consumer.session.timeout.ms"),
@@ -56,6 +80,13 @@ extension NodeConfiguration.NodeConfigurationParser {
         ("group.share.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms"),
         ("group.share.min.session.timeout.ms", "group.share.session.timeout.ms"),
         ("group.share.session.timeout.ms", "group.share.max.session.timeout.ms"),
+        ("group.share.min.delivery.count.limit", "group.share.delivery.count.limit"),
+        ("group.share.delivery.count.limit", "group.share.max.delivery.count.limit"),
+        ("group.share.min.partition.max.record.locks", "group.share.partition.max.record.locks"),
+        ("group.share.partition.max.record.locks", "group.share.max.partition.max.record.locks"),
+        ("group.share.min.record.lock.duration.ms", "group.share.record.lock.duration.ms"),
+        ("group.share.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"),
+        ("group.share.max.size", "group.share.max.share.sessions"),
         ("group.streams.min.heartbeat.interval.ms", "group.streams.heartbeat.interval.ms"),
         ("group.streams.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms"),
         ("group.streams.min.session.timeout.ms", "group.streams.session.timeout.ms"),
@@ -63,7 +94,6 @@ extension NodeConfiguration.NodeConfigurationParser {
         ("group.streams.num.standby.replicas", "group.streams.max.standby.replicas"),
         ("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"),
         ("group.streams.min.task.offset.interval.ms", "group.streams.task.offset.interval.ms"),
-        ("log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
     ]
 
     /// Checks that the broker session timeout covers at least three heartbeat intervals.
@@ -143,7 +173,7 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
         // ACLs that were written for the principals of a custom builder would match other users, or none.
         for (name, value) in settings.fromFile.sorted(by: { $0.key < $1.key })
-        where name.hasSuffix("principal.builder.class") && !value.isEmpty
+        where name.hasSuffix("principal.builder.class")
             && !value.hasSuffix(".authenticator.DefaultKafkaPrincipalBuilder")
         {
             reject(name, allowed: "unset, because custom principal builders are not supported")

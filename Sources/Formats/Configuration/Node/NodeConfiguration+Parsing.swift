@@ -120,14 +120,14 @@ extension NodeConfiguration {
 
         /// Reads `broker.id` as an alias of `node.id`, and records an error if the two conflict.
         private mutating func readOldNodeID(_ values: inout [String: String]) {
-            guard let old = values["broker.id"], old != "-1" else { return }
+            guard let old = values["broker.id"] else { return }
             if let new = values["node.id"], new != old {
                 problems.append(
                     ConfigError(
                         "broker.id", value: old, allowed: "the same as node.id, \(new), or unset"
                     ))
             }
-            if values["node.id"] == nil { values["node.id"] = old }
+            if values["node.id"] == nil, old != "-1" { values["node.id"] = old }
         }
 
         mutating func readRoles() {

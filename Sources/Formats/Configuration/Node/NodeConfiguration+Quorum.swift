@@ -25,6 +25,10 @@ extension NodeConfiguration.NodeConfigurationParser {
             bootstrapServers.append(server)
         }
         checkMembership(votersName)
+        let autoJoin = "controller.quorum.auto.join.enable"
+        if isBroker, !isController, settings.flag(autoJoin) {
+            reject(autoJoin, allowed: "false, because this node is not a controller")
+        }
         if voters.isEmpty, bootstrapServers.isEmpty, !wasRejected(votersName),
             !wasRejected(serversName)
         {

@@ -6,8 +6,10 @@ extension SettingTables {
                 "log.cleaner.backoff.ms", 15_000, valid: .atLeast(0), update: .clusterWide,
                 "Time that the log cleaner waits when there are no logs to compact."),
             .long(
-                "log.cleaner.dedupe.buffer.size", 134_217_728, update: .clusterWide,
-                "Total memory for the log cleaner's offset maps, in bytes."),
+                "log.cleaner.dedupe.buffer.size", 134_217_728, valid: .atLeast(1_048_577),
+                update: .clusterWide,
+                "Total memory for the log cleaner's offset maps, in bytes. It must exceed 1 MiB "
+                    + "for each of log.cleaner.threads."),
             .long(
                 "log.cleaner.delete.retention.ms", 86_400_000, valid: .atLeast(0),
                 update: .clusterWide,
@@ -34,9 +36,8 @@ extension SettingTables {
                 "log.cleaner.min.compaction.lag.ms", 0, valid: .atLeast(0), update: .clusterWide,
                 "Minimum time that a record stays uncompacted."),
             .int(
-                "log.cleaner.threads", 1, valid: .atLeast(0), update: .clusterWide,
-                "Number of threads per log directory that compact, scrub and repair logs. The "
-                    + "value 0 disables compaction."),
+                "log.cleaner.threads", 1, valid: .atLeast(1), update: .clusterWide,
+                "Number of threads per log directory that compact, scrub and repair logs."),
         ]
     }
 }

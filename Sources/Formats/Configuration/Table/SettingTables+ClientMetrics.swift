@@ -4,10 +4,10 @@ extension SettingTables {
         [
             .int("interval.ms", 300_000, "How often a client pushes its metrics."),
             .list(
-                "match", "",
+                "match", "", valid: .listOfNonEmpty,
                 "Selectors for the clients that match the subscription, as key=regex,…."),
             .list(
-                "metrics", "",
+                "metrics", "", valid: .listOfNonEmpty,
                 "Name prefixes of the requested metrics, or * for all."),
         ]
     }

@@ -22,7 +22,7 @@ extension SettingTables {
                 "Minimum group size (members times partitions) at which assignments are computed "
                     + "off the coordinator's thread."),
             .list(
-                "group.consumer.assignors", "uniform,range",
+                "group.consumer.assignors", "uniform,range", valid: .nonEmptyList,
                 "Assignors of consumer groups; the first is the default."),
             .int(
                 "group.consumer.heartbeat.interval.ms", 5000, valid: .atLeast(1),
@@ -41,6 +41,7 @@ extension SettingTables {
                 "Maximum number of members in a consumer group."),
             .string(
                 "group.consumer.migration.policy", "bidirectional",
+                valid: .oneOfAnyCase(["bidirectional", "upgrade", "downgrade", "disabled"]),
                 "Allowed directions of online migration between the classic and the consumer "
                     + "protocol."),
             .int(
@@ -97,7 +98,8 @@ extension SettingTables {
             .boolean(
                 "group.share.assignor.offload.enable", true, update: .clusterWide, isInternal: true,
                 "Whether assignments are computed off the coordinator's thread."),
-            .list("group.share.assignors", "simple", "Assignors of share groups."),
+            .list(
+                "group.share.assignors", "simple", valid: .singleEntry, "Assignor of share groups."),
             .int(
                 "group.share.heartbeat.interval.ms", 5000, valid: .atLeast(1),
                 "How often members of a share group send heartbeats."),
@@ -214,7 +216,7 @@ extension SettingTables {
                 "offsets.retention.minutes", 10_080, valid: .atLeast(1),
                 "How long the committed offsets of an empty group are retained."),
             .int(
-                "offsets.topic.compression.codec", 0,
+                "offsets.topic.compression.codec", 0, valid: .within(0...4),
                 "Compression codec id of the offsets topic, or 0 for none."),
             .int(
                 "offsets.topic.num.partitions", 50, valid: .atLeast(1),

@@ -9,7 +9,7 @@ extension SettingTables {
                 "auto.create.topics.enable", true,
                 "Whether an unknown topic is created automatically when a client requests it."),
             .list(
-                "cordoned.log.dirs", "", update: .perBroker,
+                "cordoned.log.dirs", "", valid: .listOfNonEmpty, update: .perBroker,
                 "Entries of log.dirs that receive no new replicas, or * for all."),
             .className(
                 "create.topic.policy.class.name", nil,
@@ -20,7 +20,9 @@ extension SettingTables {
                 update: .clusterWide,
                 "Cleanup policy for old segments: delete, compact or both. An empty list retains "
                     + "all data."),
-            .list("log.dir", "/tmp/kafka-logs", "A data directory, used when log.dirs is not set."),
+            .list(
+                "log.dir", "/tmp/kafka-logs", valid: .nonEmptyList,
+                "A data directory, used when log.dirs is not set."),
             .long(
                 "log.dir.failure.timeout.ms", 30_000, valid: .atLeast(1),
                 "Time after which a broker shuts down if it cannot report a failed log directory."),
@@ -34,7 +36,8 @@ extension SettingTables {
                 "log.flush.interval.messages", .max, valid: .atLeast(1), update: .clusterWide,
                 "Number of appended records after which the log is synced to disk."),
             .long(
-                "log.flush.interval.ms", nil, synonyms: ["log.flush.scheduler.interval.ms"],
+                "log.flush.interval.ms", nil, valid: .atLeast(0),
+                synonyms: ["log.flush.scheduler.interval.ms"],
                 update: .clusterWide,
                 "Maximum time before appended records are synced to disk."),
             .int(
@@ -93,7 +96,7 @@ extension SettingTables {
                 "log.retention.minutes", nil,
                 "Retention time in minutes. See log.retention.ms."),
             .long(
-                "log.retention.ms", nil,
+                "log.retention.ms", nil, valid: .retentionTime,
                 synonyms: ["log.retention.minutes", "log.retention.hours"],
                 update: .clusterWide,
                 "Retention time, or -1 for no limit. Takes precedence over "
@@ -105,12 +108,13 @@ extension SettingTables {
                 "log.roll.jitter.hours", 0, valid: .atLeast(0),
                 "Segment roll jitter in hours. See log.roll.jitter.ms."),
             .long(
-                "log.roll.jitter.ms", nil, synonyms: ["log.roll.jitter.hours"],
+                "log.roll.jitter.ms", nil, valid: .atLeast(0), synonyms: ["log.roll.jitter.hours"],
                 update: .clusterWide,
                 "Maximum jitter subtracted from the segment roll time. Takes precedence over "
                     + "log.roll.jitter.hours."),
             .long(
-                "log.roll.ms", nil, synonyms: ["log.roll.hours"], update: .clusterWide,
+                "log.roll.ms", nil, valid: .atLeast(1), synonyms: ["log.roll.hours"],
+                update: .clusterWide,
                 "Maximum age of a segment before it is rolled. Takes precedence over log.roll.hours."
             ),
             .long(

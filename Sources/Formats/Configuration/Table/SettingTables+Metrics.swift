@@ -14,10 +14,11 @@ extension SettingTables {
                 "kafka.metrics.polling.interval.secs", 10, valid: .atLeast(1),
                 "Polling interval of legacy metrics reporters."),
             .list(
-                "kafka.metrics.reporters", "",
+                "kafka.metrics.reporters", "", valid: .listOfNonEmpty,
                 "Legacy (Yammer) metrics reporter classes."),
             .list(
                 "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter",
+                valid: .listOfNonEmpty,
                 update: .clusterWide,
                 "Java classes that report metrics. Accepted, but has no effect."),
             .int(

@@ -34,7 +34,7 @@ extension SettingTables {
                 "sasl.client.callback.handler.class", nil,
                 "SASL client callback handler class."),
             .list(
-                "sasl.enabled.mechanisms", "GSSAPI", update: .perBroker,
+                "sasl.enabled.mechanisms", "GSSAPI", valid: .listOfNonEmpty, update: .perBroker,
                 "Enabled SASL mechanisms. Use a listener prefix to set them per listener."),
             .password(
                 "sasl.jaas.config", nil, update: .perBroker,
@@ -45,7 +45,8 @@ extension SettingTables {
                 "sasl.kerberos.min.time.before.relogin", 60_000, update: .perBroker,
                 "Minimum time between Kerberos logins, in milliseconds."),
             .list(
-                "sasl.kerberos.principal.to.local.rules", "DEFAULT", update: .perBroker,
+                "sasl.kerberos.principal.to.local.rules", "DEFAULT", valid: .listOfNonEmpty,
+                update: .perBroker,
                 "Rules that map Kerberos principals to user names."),
             .string(
                 "sasl.kerberos.service.name", nil, update: .perBroker,
@@ -135,7 +136,7 @@ extension SettingTables {
                 "sasl.oauthbearer.clock.skew.seconds", 30,
                 "Allowed clock skew when a token is validated."),
             .list(
-                "sasl.oauthbearer.expected.audience", "",
+                "sasl.oauthbearer.expected.audience", "", valid: .listOfNonEmpty,
                 "Accepted audiences. A token must contain at least one of them."),
             .string("sasl.oauthbearer.expected.issuer", nil, "Issuer that a token must have."),
             .long(
@@ -185,14 +186,15 @@ extension SettingTables {
                 "Whether a dynamic update may remove subject alternative names from the certificate."
             ),
             .list(
-                "ssl.cipher.suites", "", update: .perBroker,
+                "ssl.cipher.suites", "", valid: .listOfNonEmpty, update: .perBroker,
                 "Enabled TLS cipher suites. If empty, the library's defaults apply."),
             .string(
                 "ssl.client.auth", "none", valid: .oneOf(["required", "requested", "none"]),
                 update: .perBroker,
                 "Client certificate authentication: required, requested or none."),
             .list(
-                "ssl.enabled.protocols", "TLSv1.2,TLSv1.3", update: .perBroker,
+                "ssl.enabled.protocols", "TLSv1.2,TLSv1.3", valid: .listOfNonEmpty,
+                update: .perBroker,
                 "Enabled TLS versions."),
             .string(
                 "ssl.endpoint.identification.algorithm", "https", update: .perBroker,

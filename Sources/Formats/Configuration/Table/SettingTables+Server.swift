@@ -30,7 +30,7 @@ extension SettingTables {
                 "compression.zstd.level", 3, valid: .within(-131_072...22), update: .clusterWide,
                 "Compression level for zstd."),
             .list(
-                "config.providers", "", update: .clusterWide,
+                "config.providers", "", valid: .listOfNonEmpty, update: .clusterWide,
                 "Providers of ${provider:path:key} in values."),
             .boolean(
                 "controlled.shutdown.enable", true,
@@ -41,7 +41,7 @@ extension SettingTables {
                 "Martlet only. How long a deleted topic can be undeleted, or 0 to delete topics "
                     + "permanently. The active controller's value applies."),
             .list(
-                "early.start.listeners", nil,
+                "early.start.listeners", nil, valid: .listOfNonEmpty,
                 "Listeners that start before the authorizer is ready. Defaults to the controller "
                     + "listeners."),
             .int(

@@ -63,7 +63,7 @@ extension SettingTables {
                 valid: .within(0...500),
                 "Number of update records between snapshots of a share partition."),
             .int(
-                "share.coordinator.state.topic.compression.codec", 0,
+                "share.coordinator.state.topic.compression.codec", 0, valid: .within(0...4),
                 "Compression codec id of the share state topic, or 0 for none."),
             .short(
                 "share.coordinator.state.topic.min.isr", 2, valid: .atLeast(1),

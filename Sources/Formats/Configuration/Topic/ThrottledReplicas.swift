@@ -10,9 +10,9 @@ public struct ThrottledReplicas: Hashable, Sendable {
 
     public static let none = ThrottledReplicas("")
 
-    /// Parses `*`, `none`, an empty string, or a list such as `0:1,1:2`. Malformed entries are ignored.
+    /// Parses `*`, an empty string, or a list such as `0:1,1:2`. Malformed entries are ignored.
     public init(_ text: String) {
-        isAll = text == "*"
+        isAll = SettingKind.entries(text).contains("*")
         var pairs: Set<Replica> = []
         for entry in SettingKind.entries(text) {
             let words = entry.split(separator: ":")

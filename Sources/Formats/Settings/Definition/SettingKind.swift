@@ -37,7 +37,7 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
     /// Returns the canonical form of `text`, or nil if it is not a value of this type. For example, the text is
     /// trimmed, `TRUE` becomes `true`, and spaces around the commas in a list are removed.
     public func canonical(_ text: String) -> String? {
-        let trimmed = text.trimmed
+        let trimmed = text.trimmedAsInJava
         switch self {
         case .boolean:
             let lower = trimmed.lowercased()
@@ -45,10 +45,11 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
         case .int: return Int32(trimmed).map { String($0) }
         case .short: return Int16(trimmed).map { String($0) }
         case .long: return Int64(trimmed).map { String($0) }
-        case .double:
-            guard let number = Double(trimmed), !number.isNaN else { return nil }
-            return Self.javaText(number)
-        case .list: return Self.entries(trimmed).joined(separator: ",")
+        case .double: return Self.javaDouble(trimmed).map(Self.javaText)
+        case .list:
+            let entries = Self.entries(trimmed)
+            // A list of blank entries must not become the empty list, which a validator may allow.
+            return entries == [""] ? "," : entries.joined(separator: ",")
         case .string, .className: return trimmed
         case .password: return text
         }
@@ -64,8 +65,18 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
             .filter { seen.insert($0).inserted }
     }
 
+    /// Parses a double as Java does, except that NaN is rejected. Unlike Swift, Java allows a type suffix as in `0.5d`,
+    /// has only one spelling of infinity, and requires an exponent in a hexadecimal number.
+    private static func javaDouble(_ text: String) -> Double? {
+        if ["Infinity", "+Infinity", "-Infinity"].contains(text) { return Double(text) }
+        let lower = text.lowercased()
+        guard !lower.contains("n"), !lower.contains("x") || lower.contains("p") else { return nil }
+        return Double(lower.hasSuffix("d") || lower.hasSuffix("f") ? lower.dropLast() : lower[...])
+    }
+
     /// Formats a double as Java does, for example `1.7976931348623157E308` instead of Swift's `e+308` notation.
     private static func javaText(_ number: Double) -> String {
+        guard number.isFinite else { return number > 0 ? "Infinity" : "-Infinity" }
         let text = String(number)
         guard let mark = text.firstIndex(of: "e") else { return text }
         let exponent = text[text.index(after: mark)...].drop { $0 == "+" }

@@ -51,13 +51,12 @@ package final class CleanerThreadPool: Sendable {
     /// Runs one blocking step of background work for the log `name` on a thread of the pool. The work is a compaction,
     /// a check for corruption (scrub) or a repair.
     ///
-    /// - Parameter threadCount: The current value of `log.cleaner.threads`. The value 0 disables only compaction, so
-    ///   the pool still uses one thread for the other work.
+    /// - Parameter threadCount: The current value of `log.cleaner.threads`.
     package func perform(
         for name: TopicPartition, threadCount: Int, _ step: @escaping @Sendable () -> Void
     ) {
         background.perform { [self] in
-            assignThread(to: name, threadCount: max(threadCount, 1)).perform { [self] in
+            assignThread(to: name, threadCount: threadCount).perform { [self] in
                 step()
                 stepEnded(of: name)
             }

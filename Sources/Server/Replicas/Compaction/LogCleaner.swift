@@ -113,10 +113,7 @@ package final class LogCleaner {
         metrics.recordCheck(
             in: directory.id, dirtiest: dirtiest, longest: longest,
             uncleanable: uncleanable.values.count { $0 == directory.id })
-        // As in Kafka, `log.cleaner.threads=0` disables compaction on this broker.
-        guard let best, !context.isDeletionHeld,
-            context.brokerSettings.int("log.cleaner.threads") > 0
-        else { return }
+        guard let best, !context.isDeletionHeld else { return }
         begin(best.partition, best.dirtiness)
     }
 

@@ -13,7 +13,7 @@ final class MirrorWorkload: SwarmPart {
         "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1",
         "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
         "transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=300",
-        "log.cleaner.dedupe.buffer.size=2097152", "log.flush.offset.checkpoint.interval.ms=300",
+        "log.cleaner.dedupe.buffer.size=4194304", "log.flush.offset.checkpoint.interval.ms=300",
     ]
 
     private let cluster: SimulatedCluster

@@ -72,7 +72,7 @@ struct FaultInjectionFeatures {
     var settings: [String] {
         (flipsBits ? ["log.scrub.interval.ms=2000"] : [])
             + (compacts
-                ? ["log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152"] : [])
+                ? ["log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=4194304"] : [])
             + (hasRetention ? ["log.retention.check.interval.ms=300"] : [])
             // Keep this out of phase with the free-space check, which would otherwise always run just before it.
             + (failsCheckpoints ? ["log.flush.offset.checkpoint.interval.ms=1100"] : [])

@@ -258,7 +258,7 @@ extension ClusterSpec {
             "metadata.log.max.record.bytes.between.snapshots=\(4_096 << random.nextInt(4))",
             "internal.metadata.log.segment.bytes=16384", "metadata.max.retention.bytes=65536",
             "replica.lag.time.max.ms=1500", "log.flush.offset.checkpoint.interval.ms=550",
-            "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152",
+            "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=4194304",
             "log.retention.check.interval.ms=300", "offsets.topic.num.partitions=2",
             "transaction.state.log.num.partitions=2",
             "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",

@@ -52,7 +52,7 @@ public final class TargetedFaultScenario {
         case .slowReassignment: plan = .separate(controllers: 3, brokers: 4)
         case .staleRecoveryPoint:
             plan.settings = [
-                "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152",
+                "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=4194304",
                 "log.flush.offset.checkpoint.interval.ms=700",
             ]
             settings = [

@@ -52,8 +52,8 @@ def on(nodes):
 
 HARMFUL_BROKER_SETTINGS = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "connections.max.idle.ms=1",
-    "group.coordinator.rebalance.protocols=consumer",
+    "connections.max.idle.ms=101",
+    "group.coordinator.rebalance.protocols=classic",
     "group.initial.rebalance.delay.ms=600000",
     "group.max.session.timeout.ms=6000",
     "group.min.session.timeout.ms=600000",

@@ -109,12 +109,12 @@ struct DynamicConfigsTests {
     @Test(arguments: [
         ("num.io.threads", "16", true), ("num.io.threads", "17", false),
         ("num.io.threads", "4", true), ("num.io.threads", "3", false),
-        ("log.cleaner.threads", "0", false),
+        ("log.cleaner.threads", "3", false), ("metric.reporters", "com.example.Reporter", false),
         ("listener.name.a.num.network.threads", "7", false),
         ("max.connections", "0", false),
         ("listener.name.a.max.connection.creation.rate", "0", false),
         ("max.connections.per.ip", "0", false),
-        ("log.retention.ms", "0", false), ("log.retention.ms", "-1", true),
+        ("log.retention.ms", "-1", true),
         ("log.local.retention.ms", "-1", false), ("log.local.retention.ms", "1000", true),
         ("log.remote.copy.lag.ms", "999999999999", false),
         ("group.share.assignment.interval.ms", "15001", false),
@@ -124,6 +124,21 @@ struct DynamicConfigsTests {
     ) {
         let problems = settings([name: value]).problems(changingFrom: BrokerSettings())
         #expect(problems.map(\.name) == (isAccepted ? [] : [name]))
+    }
+
+    @Test(arguments: [
+        ("log.roll.ms", "-1"), ("log.roll.jitter.ms", "-1"), ("log.retention.ms", "0"),
+        ("log.flush.interval.ms", "-1"), ("log.cleaner.threads", "0"),
+        ("log.cleaner.dedupe.buffer.size", "65536"),
+    ])
+    func `a stored value that Kafka rejects is reported, and only that value is ignored`(
+        name: String, value: String
+    ) {
+        var settings = BrokerSettings()
+        let problems = settings.replaceDynamic(
+            clusterDefault: [name: value, "log.retention.bytes": "7"], perBroker: [:])
+        #expect(problems.map(\.name) == [name])
+        #expect(settings.dynamicDefault == ["log.retention.bytes": "7"])
     }
 
     @Test func `an existing conflict does not block an unrelated change`() {

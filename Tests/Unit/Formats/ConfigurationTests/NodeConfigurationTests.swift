@@ -266,7 +266,7 @@ struct NodeConfigurationTests {
 
     @Test func `per-IP connection limit overrides require an IP address and a valid count`() throws
     {
-        let node = try parse("max.connections.per.ip.overrides=127.0.0.1:6, [::1]:0,fe80::1:3")
+        let node = try parse("max.connections.per.ip.overrides=127.0.0.1:6, ::1:0,fe80::1:3")
         #expect(
             ConnectionLimits(node.settings).overrides == ["127.0.0.1": 6, "::1": 0, "fe80::1": 3])
         #expect(
@@ -274,7 +274,7 @@ struct NodeConfigurationTests {
                 .overrides == [
                     "gateway": 3
                 ])
-        for wrong in ["a b:3", "127.0.0.1", "127.0.0.1:many", "127.0.0.1:-1", ":4"] {
+        for wrong in ["a b:3", "127.0.0.1", "127.0.0.1:many", "[::1]:1", ":4"] {
             #expect(
                 try rejectedSettings("max.connections.per.ip.overrides=" + wrong)
                     == ["max.connections.per.ip.overrides"])

@@ -42,7 +42,7 @@ struct CleanerThreadPoolTests {
         }
     }
 
-    @Test(arguments: [(0, [1, 2, 3]), (1, [1, 2, 3]), (2, [1, 1, 2]), (8, [1, 1, 1])])
+    @Test(arguments: [(1, [1, 2, 3]), (2, [1, 1, 2]), (8, [1, 1, 1])])
     func `the steps of different logs run in parallel up to the number of threads`(
         threadCount: Int, seconds: [Int64]
     ) {
@@ -78,13 +78,5 @@ struct CleanerThreadPoolTests {
         fixture.submit("step", partition: 0, threadCount: 2)
         // The queued work and the assignment of a thread each take two seconds.
         #expect(fixture.run() == ["step": 5])
-    }
-
-    @Test(arguments: [0, 1])
-    func `a broker compacts logs only if it has a cleaner thread`(threadCount: Int) throws {
-        let replica = try CompactedReplica(["log.cleaner.threads=\(threadCount)"])
-        replica.shard.startCleanerAndScrubber()
-        replica.loop.run(.seconds(10))
-        #expect((replica.partition.log.cleanedUpTo > .zero) == (threadCount > 0))
     }
 }
