@@ -32,6 +32,7 @@ extension Controller {
                 }
                 try apply(alteration, in: &draft)
                 try checkFollowedConfigs(of: alteration.resource, in: draft)
+                try checkBrokerConflicts(of: alteration.resource, from: before, to: draft.image)
                 try checkCordonedLogDirs(
                     of: alteration.resource, in: draft, isForwarded: isForwarded)
             } catch {
@@ -314,6 +315,44 @@ extension Controller {
                 "When updating \(name) via controllers, the new value must be a subset of the "
                     + "current value. Send the request to the broker to cordon more directories.")
         }
+    }
+
+    /// Rejects a change that adds a conflict to the settings of any broker. The broker that has forwarded the request
+    /// has checked only its own settings, with metadata that may be outdated, and a client can also bypass the brokers.
+    private func checkBrokerConflicts(
+        of resource: ConfigResource, from before: MetadataImage, to after: MetadataImage
+    ) throws(ControllerError) {
+        guard resource.kind == .broker else { return }
+        let registered = image.allBrokers.map { Identifier(node: $0.id) }
+        for name in resource.name.isEmpty ? [""] + registered : [resource.name] {
+            // The controller knows the `server.properties` of a broker only if that broker is its own node.
+            let knowsFile = name == Identifier(node: settings.nodeID) && registered.contains(name)
+            guard let old = brokerSettings(of: name, in: before),
+                let new = brokerSettings(of: name, in: after),
+                let conflict = new.conflicts(addedSince: old).first(where: {
+                    knowsFile || $0.isIndependentOfFile
+                })
+            else { continue }
+            let origin = name.isEmpty ? "" : " (on broker \(name))"
+            throw ControllerError(.invalidRequest, conflict.error.description + origin)
+        }
+    }
+
+    /// Returns this node's `server.properties` with the dynamic configs of the broker `name`. Returns nil if a value is
+    /// unknown, because only the broker can resolve its config provider variable.
+    private func brokerSettings(of name: Identifier, in image: MetadataImage) -> BrokerSettings? {
+        let configs = DynamicConfigs(
+            clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
+            perBroker: name.isEmpty ? [:] : image.dictionary(of: ConfigResource(.broker, name)))
+        var result = settings.broker
+        let ignored = result.replaceDynamic(
+            clusterDefault: configs.clusterDefault, perBroker: configs.perBroker
+        ).map(\.name)
+        guard !configs.entriesWithVariables.contains(where: { ignored.contains($0.key) }) else {
+            return nil
+        }
+        result.clampDynamicValues()
+        return result
     }
 
     private func check(

@@ -217,6 +217,15 @@ class BrokerConfigs(NodeCase):
         self.assertEqual(set(self.dynamic()), {"num.io.threads", "log.roll.ms"})
         self.assertTrue(port_is_free(self.port))
 
+    def test_a_conflict_is_rejected_even_if_the_request_bypasses_the_broker(self):
+        controller = self.connect(f"127.0.0.1:{self.cluster.controller_port(1)}")
+        for configs in {"log.roll.ms": "-1"}, {"log.local.retention.ms": "-1"}, {"max.connections.per.ip": "0"}:
+            for broker in "", "1":
+                result = self.try_alter(configs, broker, controller)
+                self.assertEqual(result["ErrorCode"], INVALID_REQUEST, configs)
+        result = self.try_alter({"log.local.retention.ms": "-1"}, broker="2")
+        self.assertIn("Send the request to that broker", result["ErrorMessage"])
+
     def test_stored_invalid_listeners_are_ignored_and_the_other_configs_apply(self):
         # A controller stores the configs without a broker's validation.
         controller = self.connect(f"127.0.0.1:{self.cluster.controller_port(1)}")

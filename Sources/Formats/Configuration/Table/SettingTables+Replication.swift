@@ -1,4 +1,10 @@
 extension SettingTables {
+    /// The names of the broker settings that throttle replication and moves between log directories.
+    public static let throttleNames: Set<String> = [
+        "leader.replication.throttled.rate", "follower.replication.throttled.rate",
+        "replica.alter.log.dirs.io.max.bytes.per.second",
+    ]
+
     /// The broker settings for replication and partition leadership.
     @_optimize(none) static var replication: [Setting] {
         [

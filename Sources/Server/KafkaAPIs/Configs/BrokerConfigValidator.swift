@@ -86,10 +86,10 @@ enum BrokerConfigValidator {
         let context = scope.shard.context
         let ownName = Identifier(node: context.nodeID)
         let isLocal = { (change: Change) in change.resource.isEmpty || change.resource == ownName }
-        for change in changes where !isLocal(change) && change.entries.contains(where: needsOwner) {
+        for change in changes where !isLocal(change) && needsOwner(change) {
             let reason =
-                "Broker \(ownName.text) cannot validate the listener, TLS, SASL and log directory "
-                + "configs of another broker. Send the request to that broker."
+                "Broker \(ownName.text) cannot validate the configs of another broker. Send the "
+                + "request to that broker."
             return reject((change.resource, reason))
         }
         // The controller rejects a repeated resource, and a resource with too many configs.
@@ -119,10 +119,14 @@ enum BrokerConfigValidator {
         }
     }
 
-    /// Returns true if only the broker that `entry` configures can validate it.
-    private static func needsOwner(_ entry: ConfigAlteration.Entry) -> Bool {
-        DynamicConfigs.configuresListeners(entry.name)
-            || entry.name == CordonedLogDirs.settingName && entry.operation != .delete
+    /// Returns true if only the broker that `change` configures can validate it. A replication throttle and the removal
+    /// of a cordon depend on no other setting, and must be possible while that broker is down.
+    private static func needsOwner(_ change: Change) -> Bool {
+        change.replacesAll
+            || !change.entries.allSatisfy {
+                SettingTables.throttleNames.contains($0.name)
+                    || $0.name == CordonedLogDirs.settingName && $0.operation == .delete
+            }
     }
 
     /// Returns the reason why a changed `cordoned.log.dirs` is invalid for this broker, or nil (KIP-1066).

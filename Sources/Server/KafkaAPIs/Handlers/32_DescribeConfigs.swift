@@ -42,13 +42,6 @@ enum DescribeConfigsHandler {
         }
     }
 
-    /// The replication throttles. As in Kafka, they appear only if they are set, because tools take any value for a
-    /// throttle that is in effect.
-    private static let throttles: Set = [
-        "leader.replication.throttled.rate", "follower.replication.throttled.rate",
-        "replica.alter.log.dirs.io.max.bytes.per.second",
-    ]
-
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeConfigsRequest = try scope.request()
         let context = scope.context
@@ -147,8 +140,11 @@ enum DescribeConfigsHandler {
         result.configs = cache.configs(of: resource, in: view.image) {
             entries()
                 .filter {
+                    // As in Kafka, a throttle appears only if it is set, because tools take any value for a throttle
+                    // that is in effect.
                     $0.source != .defaultConfig
-                        || ($0.setting?.isInternal != true && !throttles.contains($0.name))
+                        || ($0.setting?.isInternal != true
+                            && !SettingTables.throttleNames.contains($0.name))
                 }
                 .map { .init($0, request) }
         }

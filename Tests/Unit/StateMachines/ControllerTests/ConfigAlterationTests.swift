@@ -28,6 +28,31 @@ struct ConfigAlterationTests {
         return cluster
     }
 
+    @Test func `a cluster default that conflicts with a dynamic config of any broker is rejected`()
+        throws
+    {
+        var cluster = try cluster()
+        #expect(alter(&cluster, one, [.init("log.local.retention.ms", .set, "2000")]) == nil)
+        let name = "log.retention.ms"
+        #expect(alter(&cluster, clusterDefault, [.init(name, .set, "1999")]) == .invalidRequest)
+        #expect(cluster.image.config(name, of: clusterDefault) == nil)
+        #expect(alter(&cluster, clusterDefault, [.init(name, .set, "2000")]) == nil)
+    }
+
+    @Test
+    func `the controller checks a broker's configs against its own file only if it is that broker`()
+        throws
+    {
+        let entry = ConfigAlteration.Entry("log.local.retention.ms", .set, "2000")
+        var cluster = ControllerFixture(fileSettings: ["log.retention.ms": "1000"])
+        try cluster.start([1, 100])
+        #expect(alter(&cluster, one, [entry]) == nil)
+        #expect(alter(&cluster, ConfigResource(.broker, "100"), [entry]) == .invalidRequest)
+        // The variable may resolve to a longer retention.
+        let variable = ConfigAlteration.Entry("log.retention.ms", .set, "${env:RETENTION}")
+        #expect(alter(&cluster, ConfigResource(.broker, "100"), [entry, variable]) == nil)
+    }
+
     @Test(arguments: [
         (true, "restore.producer.id"), (true, "restore.remote.boundary"), (false, "restore.plan"),
         (false, "balancer.request.drain"), (false, "quorum.recovery.offset"),
