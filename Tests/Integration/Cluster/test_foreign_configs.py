@@ -77,6 +77,20 @@ class ForeignConfigs(NodeCase):
         )
         self.assertEqual(described["Results"][0]["Configs"][0]["Value"], "false")
 
+    def test_a_stored_default_that_kafka_rejects_is_ignored_and_reported_until_it_is_deleted(self):
+        self.start_with(config(BROKER, "", "log.roll.ms", "-1"))
+        self.produce()
+        self.produce()
+        self.assertEqual(len(glob.glob(f"{self.data}/t-0/*.log")), 1)
+        server = "--bootstrap-server", self.cluster.bootstrap
+
+        def is_reported():
+            return "Invalid value -1 for configuration log.roll.ms" in run("status", *server, check=False).stdout
+
+        until(is_reported, "the status names the value")
+        run("configs", *server, "--alter", "--broker-defaults", "--delete-config", "log.roll.ms")
+        until(lambda: not is_reported(), "the finding ends")
+
     def test_tiered_topic_keeps_its_whole_log_and_is_not_disabled_without_confirmation(self):
         self.node.write_config(log_retention_check_interval_ms=50)
         self.start_with(

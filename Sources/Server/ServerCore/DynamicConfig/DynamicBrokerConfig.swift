@@ -73,6 +73,29 @@ public final class DynamicBrokerConfig: Sendable {
         return (settings, problems)
     }
 
+    /// Returns the node's settings with `configs` applied. Logs the stored values that validation would reject, which
+    /// another version or a Kafka controller may have written.
+    ///
+    /// - Parameter reported: The names of the configs whose problems have already been logged.
+    private func settingsReportingProblems(
+        with configs: DynamicConfigs, except reported: [String] = []
+    ) -> BrokerSettings {
+        let (settings, invalid) = settings(with: configs)
+        let conflicts = settings.conflicts(addedSince: base.settings).map(\.error)
+        let problems = (invalid + conflicts).filter { !reported.contains($0.name) }
+        if !problems.isEmpty {
+            log.error(
+                "dynamicConfigsInvalid",
+                [
+                    "cause": configs.message(for: problems),
+                    "effect": "The node ignores a value that is out of range. After a rollback, "
+                        + "Kafka may ignore all dynamic configs of the broker.",
+                    "remedy": Remedy.correctDynamicConfigs,
+                ])
+        }
+        return settings
+    }
+
     // MARK: Applying
 
     /// Applies `configs` and returns true if that needs no blocking I/O. Otherwise it changes nothing and returns
@@ -86,7 +109,7 @@ public final class DynamicBrokerConfig: Sendable {
         }
         state.withLock { $0.configs = configs }
         connections.setLimits(
-            ConnectionLimits(settings(with: configs).settings, addresses: baseAddresses))
+            ConnectionLimits(settingsReportingProblems(with: configs), addresses: baseAddresses))
         current.listeners.security.reloadContexts()
         return true
     }
@@ -130,7 +153,7 @@ public final class DynamicBrokerConfig: Sendable {
                 $1
             }
         }
-        let settings = settings(with: configs).settings
+        let settings = settingsReportingProblems(with: configs, except: problems.map(\.name))
         let addresses = ConnectionLimiter.overrideAddresses(settings, world.transport, log)
         connections.setLimits(ConnectionLimits(settings, addresses: addresses))
         do throws(StartError) {

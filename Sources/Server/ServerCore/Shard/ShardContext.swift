@@ -115,11 +115,8 @@ public final class ShardContext {
 
     /// Replaces the dynamic broker configs with those in `image`.
     public func reloadBrokerSettings() {
-        let (settings, problems) = node.dynamicConfig.settings(
-            with: DynamicConfigs(of: nodeID, in: image))
-        brokerSettings = settings
-        guard index == 0 else { return }
-        for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
+        let configs = DynamicConfigs(of: nodeID, in: image)
+        brokerSettings = node.dynamicConfig.settings(with: configs).settings
     }
 }
 

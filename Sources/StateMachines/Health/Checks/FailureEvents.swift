@@ -46,7 +46,7 @@ package enum FailureEvents {
         tokenAuthenticationFailed transactionLoadFailed truncationRejected
         """,
         .configuration:
-            "configVariableUnresolved listenerConfigsIgnored listenerFailed",
+            "configVariableUnresolved dynamicConfigsInvalid listenerConfigsIgnored listenerFailed",
         .check(.advertisedListener): "brokerUnreachable",
         .check(.brokerDown): "consumerLagLookupFailed",
         .check(.brokerNotReady): "eventLoopBlocked flushStalled",
