@@ -1,0 +1,1 @@
+"""The support code of the differential test of settings."""
