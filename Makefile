@@ -19,7 +19,9 @@ DEBUG_FLAGS := -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-o
 DEBUG_FLAGS += $(addprefix -Xswiftc ,-whole-module-optimization -no-emit-module-separately-wmo -num-threads 1 \
 	-Xfrontend -enable-single-module-llvm-emission -Xfrontend -disable-llvm-verify)
 # The compiler runs about 6 % faster with the mimalloc allocator. The built programs do not use mimalloc.
-DEBUG_BUILD = env MARTLET_PROFILE=test LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS)
+SWIFTPM_DEBUG_BUILD = env MARTLET_PROFILE=test LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS)
+# With the names of targets, this command makes an edit build. Without names, SwiftPM builds.
+DEBUG_BUILD = $(BASE_PYTHON) Tests/Runner/edit_build.py --swiftpm "$(SWIFTPM_DEBUG_BUILD)"
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
 # The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
@@ -71,7 +73,7 @@ RUN_BY_NAME = $(BASE_PYTHON) Tests/Runner/run_by_name.py --build '$(DEBUG_BUILD)
 ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 BIOME := $(BUILD)/biome/bin/biome
 
-.PHONY: deps packages python java build quick quick-test debug-build executables lint-sources test test-ci test-product test-all \
+.PHONY: deps packages python java build quick quick-test debug-build executables edit-build lint-sources test test-ci test-product test-all \
 	unit seeds integration ci-deps test-packages ci-packages all-packages core-python deps-notice \
 	simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
@@ -226,6 +228,9 @@ executables: test-packages
 
 debug-build: test-packages
 	@$(DEBUG_BUILD) --build-tests
+
+edit-build: test-packages ## update .build/debug/martlet after an edit; TARGETS=names selects other executables or Swift test targets
+	@$(DEBUG_BUILD) $(or $(subst $(COMMA), ,$(TARGETS)),martlet)
 
 test: export TEST_NAME := $(value ONLY)
 test: core-python test-packages ## test the broker, the client and the tools (the core tier); ONLY=name builds and runs only one test, suite or module

@@ -30,7 +30,11 @@ import threading
 import time
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parent.parent / "Runner"))
+
+import build_plan
 import mutant_files
+from build_plan import value_of, without_inputs_and_outputs
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
@@ -49,19 +53,6 @@ BASE_FLAGS = ["-c", "release", "--static-swift-stdlib", "-Xswiftc", "-use-ld=lld
 MUTANT_FLAGS = ["-Onone", "-assert-config", "Release"]
 # The base build emits the .swiftmodule file of a mutated module with these flags.
 INTERFACE_FLAGS = ["-emit-module", "-Xfrontend", "-experimental-skip-non-inlinable-function-bodies-without-types"]
-# The options of SwiftPM's compile commands that select the input and output files, each with its number of values.
-FILE_OPTIONS = {
-    "-c": 1,
-    "-emit-dependencies": 0,
-    "-emit-module": 0,
-    "-emit-module-path": 1,
-    "-emit-objc-header": 0,
-    "-emit-objc-header-path": 1,
-    "-num-threads": 1,
-    "-output-file-map": 1,
-    "-parseable-output": 0,
-    "-serialize-diagnostics": 0,
-}
 
 
 class Failure(Exception):
@@ -170,8 +161,7 @@ class Builder:
         """Updates the base build, and reads its compile and link commands from SwiftPM's build manifest."""
         paths = ["--package-path", TREE, "--scratch-path", BUILD]
         self.run("swift", "build", "--product", "simulate", *paths, *BASE_FLAGS)
-        manifest = (BUILD / "release.yaml").read_text()
-        self.commands = [json.loads(line) for line in re.findall(r"^ +args: (.*)$", manifest, re.MULTILINE)]
+        self.commands = [command["args"] for command in build_plan.commands(BUILD / "release.yaml")]
 
     def base_command(self, option, pattern):
         """Returns the command of the base build in which the value of `option` matches a regular expression."""
@@ -225,22 +215,6 @@ class Builder:
 def read_response_file(argument):
     """Returns the arguments in the file that a compiler argument of the form `@path` names."""
     return shlex.split(Path(argument.removeprefix("@")).read_text())
-
-
-def value_of(option, command):
-    return command[command.index(option) + 1]
-
-
-def without_inputs_and_outputs(command):
-    """Returns a compile command without its source files and without the options that write to the base build."""
-    kept, remaining = [], list(command)
-    while remaining:
-        argument = remaining.pop(0)
-        if argument in FILE_OPTIONS:
-            del remaining[: FILE_OPTIONS[argument]]
-        else:
-            kept.append(argument)
-    return kept
 
 
 class ResultCache:

@@ -89,11 +89,11 @@ def suite_arguments(name):
 
 def builds(command, targets):
     """Builds the targets and their dependencies. Returns true if the build succeeds."""
-    return subprocess.call(command, env={**os.environ, "MARTLET_TARGETS": ",".join(targets)}) == 0
+    return subprocess.call([*command, *targets]) == 0
 
 
 def run_swift(selection, build):
-    if not builds([*build, "--product", "martletPackageTests"], selection.units):
+    if not builds(build, selection.units):
         return 1
     job, started = SwiftTests("unit", selection.arguments), time.monotonic()
     scheduler.run([job])
@@ -108,7 +108,7 @@ def run_python(selection, build):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", required=True, type=shlex.split, help="the command that makes a debug build")
+    parser.add_argument("--build", required=True, type=shlex.split, help="the command that makes an edit build")
     parser.add_argument("name")
     options = parser.parse_args()
     os.chdir(tiers.ROOT)
