@@ -220,23 +220,24 @@ class ReleaseCheck(unittest.TestCase):
     def setUp(self):
         self.directory = self.enterContext(tempfile.TemporaryDirectory())
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        self.commit = self.enterContext(unittest.mock.patch.object(release_check, "current_commit", return_value="old"))
 
-    def results(self, parts, digests):
-        return release_check.Results(f"{self.directory}/results.json", f"{self.directory}/logs", parts, digests)
+    def results(self):
+        return release_check.Results(f"{self.directory}/results", self.commit.return_value)
 
     def part(self, name, status=0, **options):
         script = f"echo {name} >> {self.directory}/started; echo summary of {name}; exit {status}"
         return release_check.Part(name, ["sh", "-c", script], **options)
 
-    def check(self, parts, selected=None, digests=None):
+    def check(self, parts, selected=None):
         """Returns the table of results, and the names of the parts that this run started."""
         started = pathlib.Path(self.directory, "started")
         started.write_text("")
-        results = self.results(parts, digests or {})
+        results = self.results()
         release_check.check(parts, selected or [part.name for part in parts], results)
         return results.table(parts), started.read_text().split()
 
-    def test_a_second_run_on_the_same_tree_repeats_only_the_parts_that_did_not_pass(self):
+    def test_a_second_run_on_the_same_commit_repeats_only_the_parts_that_did_not_pass(self):
         parts = [self.part("build"), self.part("broken", status=1), self.part("good")]
         table, started = self.check(parts)
         self.assertEqual(started, ["build", "broken", "good"])
@@ -249,96 +250,33 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(self.check(parts)[1], ["build", "broker"])
         self.assertEqual(self.check(parts)[1], [])
 
-    def test_the_stored_results_are_not_an_input_of_any_part(self):
-        with contextlib.chdir(self.directory):
-            subprocess.run(["git", "init", "--quiet"], check=True)
-            pathlib.Path("Tests").mkdir()
-            pathlib.Path(release_check.RESULTS).write_text("{}")
-            pathlib.Path("Tests/tiers.toml").write_text("")
-            self.assertEqual(list(release_check.file_digests()), ["Tests/tiers.toml"])
+    def test_a_result_does_not_count_for_another_commit(self):
+        parts = [self.part("build"), self.part("broker"), self.part("seeds")]
+        self.check(parts)
+        self.commit.return_value = "new"
+        table, started = self.check(parts, selected=["seeds"])
+        self.assertEqual(started, ["build", "seeds"])
+        self.assertIn("| broker | passed | old |", table)
+        self.assertIn("| seeds | passed | new |", table)
+        self.assertFalse(self.results().has_passed("broker"))
 
-    def changed_inputs(self, path, before, after):
-        """Returns the inputs whose hash differs between two contents of a file."""
-        with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
-            subprocess.run(["git", "init", "--quiet"], check=True)
-            pathlib.Path(path).parent.mkdir(parents=True)
-            pathlib.Path(path).write_text(before)
-            old = release_check.file_digests()
-            pathlib.Path(path).write_text(after)
-            return {name for name, digest in release_check.file_digests().items() if digest != old[name]}
-
-    def test_the_comment_lines_of_a_swift_source_file_are_a_separate_input(self):
-        path, source = "Sources/Core/Limit.swift", "/// Old.\nlet limit = 1\n"
-        reworded = "/// New,\n    // and longer.\nlet limit = 1\n"
-        self.assertEqual(self.changed_inputs(path, source, reworded), {path + release_check.COMMENTS})
-        self.assertIn(path, self.changed_inputs(path, source, source.replace("1", "2")))
-        self.assertIn(path, self.changed_inputs(path, source, source.replace("let", "// let")))
-
-    def test_text_after_two_slashes_counts_as_code_wherever_it_can_affect_a_test(self):
-        for path, source in [
-            ("Sources/Core/Address.swift", 'let address = "http://old"\n'),
-            ("Sources/Core/Header.swift", 'let header = """\n// old\n"""\n'),
-            ("Sources/Core/Block.swift", "/*\n// */ let old = 1\n"),
-            ("Sources/Console/WebConsole/Routes/Topics.swift", "// old\n"),
-            ("docs/examples/swift/Package.swift", "// old\n"),
-        ]:
-            self.assertIn(path, self.changed_inputs(path, source, source.replace("old", "new")))
-
-    def test_a_part_runs_again_after_its_command_has_changed(self):
-        self.check([self.part("build"), self.part("seeds")])
-        self.assertEqual(self.check([self.part("build"), self.part("seeds", status=1)])[1], ["build", "seeds"])
-
-    def test_the_readme_is_an_input_of_every_test_folder_that_reads_the_readme(self):
-        # The tests of Connect read the README of an example, and the runner and its tests only name the file.
-        others = {"Tests/Integration/Connect", "Tests/Integration/Runner", "Tests/Runner"}
-        files = [path for path in pathlib.Path(ROOT, "Tests").rglob("*.py") if '"README.md"' in path.read_text()]
-        folders = {str(path.parent.relative_to(ROOT)) for path in files}
-        self.assertEqual(folders - others, set(release_check.README_READERS))
-
-    def test_a_change_discards_only_the_results_of_the_parts_that_have_the_file_as_an_input(self):
-        code, pages = release_check.Inputs(excluded=("*.md",)), release_check.Inputs(included=("docs/*",))
-        parts = [self.part("build"), self.part("code", inputs=code), self.part("pages", inputs=pages)]
-        self.check(parts, digests={"a.swift": "1", "docs/a.md": "1"})
-        self.assertEqual(self.check(parts, digests={"a.swift": "1", "docs/a.md": "2"})[1], ["build", "pages"])
-        self.assertEqual(self.check(parts, digests={"docs/a.md": "2"})[1], ["build", "code"])
-
-    def test_a_fix_repeats_the_parts_that_it_can_affect_and_no_other_part(self):
-        with contextlib.chdir(ROOT):
-            parts = release_check.all_parts(tiers.Table(), release_check.simulator_folders())
-
-        def unaffected(path):
-            return {part.name for part in parts if not part.inputs.contains(path)}
-
-        simulations = {"fixed-seeds", "mutants", "seeds-1", "seeds-2", "seeds-3", "seeds-4"}
-        others = {part.name for part in parts} - simulations - {"lint", "unit", "repository", "docs"}
-        self.assertEqual(unaffected("Sources/IO/LogStorage/PartitionLog.swift"), set())
-        self.assertEqual(unaffected("Sources/Tools/AdminTools/Topics.swift"), simulations)
-        self.assertEqual(unaffected("Sources/Simulation/Simulation/Fault.swift"), others)
-        self.assertEqual(unaffected("Tests/Integration/support/cluster.py"), simulations)
-        self.assertEqual(unaffected("Tests/Integration/Mirroring/test_a.py"), simulations | others - {"mirror"})
-        self.assertEqual(unaffected("Tests/Unit/Simulation/SimulationTests/A.swift"), simulations | others)
-        self.assertEqual(
-            others - unaffected("Tests/Unit/Streams/StreamsDSLTests/A.swift"), {"interop", "debezium-sink"}
-        )
-        self.assertEqual(unaffected("Tests/Docker/run"), simulations | others - {"containers"})
-        self.assertEqual(unaffected("docs/quickstart.md"), simulations)
-        self.assertEqual(others - unaffected("README.md"), {"containers", "streams"})
-        self.assertEqual(unaffected("Tests/Runner/scheduler.py"), simulations - {"fixed-seeds"})
-        self.assertEqual(unaffected("docs/decisions/README.md"), simulations | others)
-        self.assertEqual(unaffected("docs/test-results.md"), simulations | others)
-        self.assertEqual(unaffected(".github/workflows/release.yml"), simulations | others)
-        self.assertEqual(unaffected("Sources/IO/LogStorage/PartitionLog.swift#comments"), simulations | others)
+    def test_a_part_has_no_result_if_the_files_change_while_the_part_runs(self):
+        results = self.results()
+        self.commit.return_value = None
+        with self.assertRaisesRegex(SystemExit, "The files changed during the part build"):
+            release_check.check([self.part("build")], ["build"], results)
+        self.assertFalse(results.has_passed("build"))
 
     def test_the_table_shows_unselected_and_impossible_parts_as_not_run(self):
         parts = [self.part("build"), self.part("unselected"), self.part("impossible", obstacle=lambda: "needs root")]
         table, started = self.check(parts, selected=["impossible"])
         self.assertEqual(started, ["build"])
         self.assertIn("| unselected | not run |", table)
-        self.assertIn("| impossible | not run |  | needs root |", table)
+        self.assertIn("| impossible | not run | old |  | needs root |", table)
 
     def test_overlapping_runs_keep_each_others_results(self):
         names = [f"part-{number}" for number in range(100)]
-        runs = [self.results(list(map(self.part, names)), {}) for _ in range(4)]
+        runs = [self.results() for _ in range(4)]
 
         def record(number):
             runs[number % len(runs)].record(names[number], "passed", 1, "")
@@ -346,7 +284,7 @@ class ReleaseCheck(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
             list(pool.map(record, range(len(names))))
         for run in runs:
-            self.assertEqual([name for name in names if run.status(name) != "passed"], [])
+            self.assertEqual([name for name in names if not run.has_passed(name)], [])
 
     def test_no_part_runs_after_the_build_has_failed(self):
         self.assertEqual(self.check([self.part("build", status=1), self.part("good")])[1], ["build"])
