@@ -15,8 +15,8 @@ internal import Telemetry
 /// `ReplicaRebuilder` first fills the beginning of the future log with the leader's batches.
 ///
 /// A background thread of the source directory reads the current log in chunks, and the event loop appends each chunk
-/// to the future log. The partition accepts no appends while the driver copies the last chunk and swaps the two logs.
-/// During that time, producers wait and fetchers retry.
+/// to the future log. The partition accepts no appends while the driver copies the last chunk, syncs the future log and
+/// swaps the two logs. During that time, producers wait and fetchers retry.
 ///
 /// If the target directory fills up, the driver deletes the future log to free space for other writes.
 ///
@@ -25,6 +25,8 @@ package final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20
     static let retryBackoff = Duration.seconds(1)
+    /// The period within which the lag must shrink. Otherwise the driver reports that the copy falls behind.
+    private static let progressInterval = Duration.seconds(20)
 
     package let directory: LogDirectoryHandle
     package let log: PartitionLog
@@ -39,6 +41,12 @@ package final class FutureReplica {
     private var waitsForRepair = false
     /// Incremented when the source log changes in a way that invalidates a chunk in flight.
     private var generation = 0
+    /// The source log's end offset when the copy began. The records below this offset may not be in the page cache.
+    private let initialEnd: Offset
+    /// The number of bytes that the previous sync before the swap has covered.
+    private var lastSyncBytes = Int64.max
+    /// The lag at the start of the current `progressInterval`, or nil if the next chunk starts an interval.
+    private var lagSample: (lag: Int64, time: Instant)?
 
     init(
         _ log: PartitionLog, in directory: LogDirectoryHandle, of partition: Partition,
@@ -49,6 +57,7 @@ package final class FutureReplica {
         self.directory = directory
         self.partition = partition
         loop = partition.context.loop
+        initialEnd = partition.log.logEndOffset
     }
 
     /// The number of offsets by which the future log lags behind the current log.
@@ -96,12 +105,15 @@ package final class FutureReplica {
                 // The copy holds four open files per segment until its next checkpoint, and each chunk may roll a
                 // segment.
                 source.releaseFiles()
-                if let ticket = try log.prepareCheckpoint() {
-                    return sync(ticket, coversSource: false)
+                if log.recoveryPoint < log.activeSegmentBaseOffset,
+                    let ticket = try log.prepareCheckpoint()
+                {
+                    return sync(ticket)
                 }
             }
             if rebuilder?.continueLeaderSection(of: self) == true { return }
-            guard next < source.logEndOffset else { return try syncBeforeSwap() }
+            guard let isCaughtUp = withSourceLog(hasCaughtUp) else { return }
+            guard !isCaughtUp else { return try syncOrBeginSwap() }
             guard let slice = withSourceLog(readChunk) else { return }
             guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
             copy(slice)
@@ -110,6 +122,14 @@ package final class FutureReplica {
 
     /// The next offset to copy from the source log.
     private var next: Offset { max(log.logEndOffset, rebuilder?.leaderSectionEnd ?? .zero) }
+
+    /// Returns true if the copy lacks at most one chunk of recently written records. The copy of a busy log is
+    /// always a few records behind.
+    private func hasCaughtUp() throws(LogError) -> Bool {
+        let source = partition.log
+        guard next >= min(initialEnd, source.logEndOffset) else { return false }
+        return try source.bytes(from: next, upTo: source.logEndOffset) <= Int64(Self.chunkBytesMax)
+    }
 
     private func readChunk() throws(LogError) -> LogSlice {
         try partition.log.read(
@@ -140,7 +160,7 @@ package final class FutureReplica {
             withTargetLog { () throws(LogError) in
                 try appendFromSource(bytes)
                 waitsForRepair = false
-                throttle(bytes.count, copiedAt: loop.now)
+                chunkAppended(bytes.count)
             }
         }
     }
@@ -149,6 +169,16 @@ package final class FutureReplica {
         let source = partition.log
         let starts = source.epochStarts(from: log.logEndOffset, upTo: source.logEndOffset)
         _ = try log.append(replicated: bytes, epochStarts: starts, now: loop.wallTime)
+    }
+
+    /// Reports a copy that cannot outrun the partition's writes, and schedules the next step.
+    private func chunkAppended(_ count: Int) {
+        if let sample = lagSample, loop.now - sample.time >= Self.progressInterval {
+            if lag >= sample.lag { partition.reportGrowingLag(of: self) }
+            lagSample = nil
+        }
+        lagSample = lagSample ?? (lag, loop.now)
+        throttle(count, copiedAt: loop.now)
     }
 
     /// Delays the next step after a chunk of `count` bytes to enforce `replica.alter.log.dirs.io.max.bytes.per.second`.
@@ -198,65 +228,47 @@ package final class FutureReplica {
                 replicated: bytes[0..<size], epochStarts: response.epochStarts, now: loop.wallTime)
             guard reached != nil else { return scheduleStep(after: Self.retryBackoff) }
             copiedEnd = reached
-            throttle(size, copiedAt: loop.now)
+            chunkAppended(size)
         }
         return copiedEnd
     }
 
     // MARK: Swapping the logs
 
-    /// Syncs the future log once it has caught up. The first sync runs while the partition still accepts appends, which
-    /// keeps the pause for the swap short.
-    private func syncBeforeSwap() throws(LogError) {
-        guard let ticket = try log.prepareCheckpoint() else { return try catchUpAndSwap() }
-        sync(ticket, coversSource: true)
+    /// Continues a copy that has caught up. Appends wait for the last sync of the future log, so earlier syncs run
+    /// while the partition still accepts appends. These syncs end when they no longer halve the unsynced bytes, because
+    /// the unsynced bytes of a busy log never reach zero.
+    private func syncOrBeginSwap() throws(LogError) {
+        let unsynced = try log.bytes(from: log.durableOffset, upTo: log.logEndOffset)
+        guard unsynced < lastSyncBytes / 2, let ticket = try log.prepareCheckpoint() else {
+            return try beginSwap()
+        }
+        (lastSyncBytes, lagSample) = (unsynced, nil)
+        sync(ticket)
     }
 
-    /// Syncs the future log. Copying resumes afterwards, unless `coversSource` indicates that the flush request covers
-    /// all records of the source log.
-    private func sync(_ ticket: FlushRequest, coversSource: Bool) {
+    /// Syncs the future log, and then continues the copy or the swap.
+    private func sync(_ ticket: FlushRequest) {
         let (me, began) = (LoopBound(self, on: loop), generation)
         directory.flusher.sync([ticket], on: loop) { failure in
-            me.take().synced(ticket, failure, began, coversSource: coversSource)
+            me.take().synced(ticket, failure, began)
         }
     }
 
-    private func synced(
-        _ ticket: FlushRequest, _ failure: FileError?, _ began: Int, coversSource: Bool
-    ) {
+    private func synced(_ ticket: FlushRequest, _ failure: FileError?, _ began: Int) {
         guard !isStopped, !partition.isOffline else { return }
         withTargetLog { () throws(LogError) in
             if let failure { throw .file(failure.asSyncFailure) }
             guard began == generation else { return step() }
             log.flushCompleted(ticket)
-            if coversSource { try catchUpAndSwap() } else { step() }
+            if isCopying { step() } else { try finishSwap() }
         }
     }
 
-    /// Continues after the future log has been synced to its end: copies the remaining records, or swaps the logs if
-    /// none remain.
-    private func catchUpAndSwap() throws(LogError) {
+    /// Blocks appends, and copies the remaining records.
+    private func beginSwap() throws(LogError) {
         let source = partition.log
-        guard isCopying else {
-            // A DeleteRecords request may have advanced the current log's start offset in the meantime. In that case,
-            // give the future log the new start offset, and sync the future log again before the swap. Otherwise the
-            // deleted records could reappear after a power loss.
-            guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
-            let decision = partition.decideReplacement(by: self)
-            guard decision.isPermitted else { return partition.discardReplacement() }
-            let left = withSourceLog { () throws(LogError) in
-                try partition.renameForSwap(with: self)
-            }
-            guard let left else { return }
-            return try partition.swapLog(for: self, leaving: left, decision)
-        }
-        // While the future log was being synced, the current log's start offset may have advanced beyond the end of the
-        // future log. In that case, call `step`, which empties the future log and copies again from the new start
-        // offset.
-        guard log.logEndOffset >= source.logStartOffset else { return step() }
-        let missing = try source.bytes(from: next, upTo: source.logEndOffset)
-        guard missing <= Int64(Self.chunkBytesMax) else { return step() }
-        // Appends are blocked from here on. The remaining records were written recently, so they are read on the loop.
+        // The remaining records were written recently, so they are read on the loop.
         guard partition.blockAppends() else { return scheduleStep(after: Self.retryBackoff) }
         while next < source.logEndOffset {
             guard let slice = withSourceLog(readChunk) else { return }
@@ -275,7 +287,24 @@ package final class FutureReplica {
         try log.inheritRemoteSegments(of: source)
         try log.inheritProducers(of: source, now: loop.wallTime)
         try log.inheritHealth(of: source, isRebuilt: rebuilder != nil)
-        try syncBeforeSwap()
+        try syncAndFinishSwap()
+    }
+
+    private func syncAndFinishSwap() throws(LogError) {
+        guard let ticket = try log.prepareCheckpoint() else { return try finishSwap() }
+        sync(ticket)
+    }
+
+    /// Replaces the current log with the future log, which is complete and durable.
+    private func finishSwap() throws(LogError) {
+        // DeleteRecords may have advanced the log start offset during the sync. The future log must sync the new offset
+        // before the swap. Otherwise the deleted records could reappear after a power loss.
+        guard try !log.inheritStartOffset(of: partition.log) else { return try syncAndFinishSwap() }
+        let decision = partition.decideReplacement(by: self)
+        guard decision.isPermitted else { return partition.discardReplacement() }
+        let left = withSourceLog { () throws(LogError) in try partition.renameForSwap(with: self) }
+        guard let left else { return }
+        try partition.swapLog(for: self, leaving: left, decision)
     }
 
     // MARK: Failures

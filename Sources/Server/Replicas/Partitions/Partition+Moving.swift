@@ -118,6 +118,19 @@ extension Partition {
             "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
     }
 
+    /// Reports a move or a rebuild that cannot end at the current rate of writes.
+    func reportGrowingLag(of future: FutureReplica) {
+        context.node.log.error(
+            "futureLogFallsBehind",
+            [
+                "partition": name, "to": future.directory.path, "lag": future.lag,
+                "cause":
+                    "The partition grows faster than its move or rebuild can copy the records.",
+                "remedy":
+                    "Raise replica.alter.log.dirs.io.max.bytes.per.second, or reduce the partition's writes.",
+            ])
+    }
+
     /// Prepares a future log left by a previous broker process for reuse. Empties it if it may no longer match the
     /// current log.
     private func prepareFutureLogForReuse(_ copy: PartitionLog) throws(LogError) -> PartitionLog {

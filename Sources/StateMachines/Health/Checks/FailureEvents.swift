@@ -37,8 +37,8 @@ package enum FailureEvents {
         .task: """
         certificateReloadFailed metadataLoopHung removalRefused secretFileReloadFailed \
         childProcessFailed conflictingLeaders deadLettersDropped duplicateControllerID foreignRemoteSegment \
-        futureLogRenameFailed groupLoadFailed journalOpenFailed jwksReloadFailed logCompactionFailed \
-        logEndsBeforeRemoteSegments logOpenFailed lostRecordsReportFailed metadataOlderThanLog \
+        futureLogFallsBehind futureLogRenameFailed groupLoadFailed journalOpenFailed jwksReloadFailed \
+        logCompactionFailed logEndsBeforeRemoteSegments logOpenFailed lostRecordsReportFailed metadataOlderThanLog \
         peerAuthenticationFailed recordValidationFailed remoteLogMetadataSkipped remoteSegmentDamaged \
         remoteSegmentNotIndexed replicaMoveFailed replicaOpenFailed replicaRenameFailed replicaRestoreFailed \
         replicaRetentionFailed replicasDiffer responseEncodingFailed schemaRegistryUnavailable \

@@ -9,7 +9,12 @@ import TextFormats
 
 extension Node {
     /// Creates a broker with an empty in-memory disk that uses `loop` for both data and metadata.
-    convenience init(on loop: any EventLoop, _ settings: [String] = []) throws {
+    ///
+    /// - Parameter errors: Receives the log lines at the error level.
+    convenience init(
+        on loop: any EventLoop, _ settings: [String] = [],
+        errors: @escaping @Sendable (String) -> Void = { print($0) }
+    ) throws {
         let lines = [
             "process.roles=broker", "node.id=1", "listeners=PLAINTEXT://localhost:9092",
             "controller.listener.names=CONTROLLER", "controller.quorum.voters=2@localhost:9093",
@@ -21,7 +26,7 @@ extension Node {
         let world = NodeEnvironment(
             fileSystem: MemoryFileSystem(), transport: VirtualNetwork(VirtualLoop()),
             entropy: VirtualEntropy(seed: 1), dataLoops: [loop], metadataLoop: loop)
-        let logging = Logging(level: .error, clock: { Timestamp.none }, sink: { print($0) })
+        let logging = Logging(level: .error, clock: { Timestamp.none }, sink: { errors($0) })
         self.init(
             configuration: configuration, world: world, clusterID: "test", logging: logging,
             metrics: Metrics(),

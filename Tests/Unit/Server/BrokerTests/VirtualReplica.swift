@@ -26,8 +26,12 @@ struct VirtualReplica {
     /// Creates a leader replica whose log holds `count` records.
     ///
     /// - Parameter count: The number of single-record batches to append and sync.
-    init(_ count: Int, _ settings: [String] = []) throws {
-        let node = try Node(on: loop, settings)
+    /// - Parameter errors: Receives the log lines at the error level.
+    init(
+        _ count: Int, _ settings: [String] = [],
+        errors: @escaping @Sendable (String) -> Void = { print($0) }
+    ) throws {
+        let node = try Node(on: loop, settings, errors: errors)
         disk = try #require(node.world.fileSystem as? MemoryFileSystem)
         var (flushers, directories): ([VirtualFlusher], [LogDirectoryHandle]) = ([], [])
         for (number, path) in ["/data", "/other"].enumerated() {
