@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient
 
 from support.cluster import BINARY, Cluster, run
 from support.console.console_data import SINGLE_NODE, client_settings, commit, committed, produce
+from support.storage.log_directories import FailingDisk
 from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
 LIMIT = 90
@@ -423,6 +424,35 @@ class ThreeBrokers(UndeleteTestCase):
         for partition in range(12):
             self.assert_values("restored", values, partition)
         self.until("the group's offset", lambda: committed(self.cluster, "billing") == [4])
+
+
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
+class PowerLoss(UndeleteTestCase):
+    def test_a_log_whose_manifest_has_the_offsets_of_an_earlier_deletion_counts_as_complete(self):
+        self.cluster = Cluster(1, **SINGLE_NODE)
+        self.nodes = self.cluster.nodes
+        self.addCleanup(self.cluster.stop)
+        disk = FailingDisk(os.path.join(self.nodes[1].directory, "data"))
+        self.addCleanup(disk.unmount)
+        self.cluster.start(LIMIT)
+        self.addCleanup(self.nodes[1].kill)
+        values = self.fill("orders")
+        self.delete("orders")
+        self.undelete("orders")
+        values += self.fill("orders", prefix="later")
+        self.delete("orders")
+        self.stored(1, "orders")
+        self.until("the report of the log's end", lambda: self.deleted()[0]["size"] > 0)
+        disk.fail()
+        self.nodes[1].kill()
+        disk.repair()
+        self.restart(1)
+        # The broker reports its retained logs again after the restart, and then reports the log of this topic.
+        self.fill("other")
+        self.delete("other")
+        self.until("the next report", lambda: all(topic["size"] > 0 for topic in self.deleted()))
+        self.undelete("orders")
+        self.assert_values("orders", values)
 
 
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)

@@ -57,10 +57,13 @@ extension PartitionLog {
             let low = UInt64(digits.suffix(16), radix: 16)
         else { return nil }
         let id = TopicID(UUID(high: high, low: low))
-        let state = try onDisk { () throws(FileError) in
-            try DeletedLogState.read(in: path, on: fileSystem)
+        let (isMarked, state) = try onDisk { () throws(FileError) in
+            (
+                try ManifestHead.read(in: path, on: fileSystem)?.retained != nil,
+                try DeletedLogState.read(in: path, on: fileSystem)
+            )
         }
-        guard state == nil else { return (id, name, state) }
+        guard !isMarked else { return (id, name, state) }
         // When a topic is deleted, the broker saves each log's offsets in the log's manifest file. This log has no
         // saved offsets, for example because of a power loss.
         //
@@ -134,11 +137,25 @@ extension DeletedLogState {
     }
 
     /// Reads the offsets that were stored in the manifest file of the log in `directory` when its topic was deleted.
-    /// Returns nil if no offsets are stored.
+    /// Returns nil if no offsets are stored, or if the offsets belong to an earlier deletion. Call this method after
+    /// the replay of the journals.
+    ///
+    /// A power loss can restore the manifest from before an undeletion. Every change to a log other than an append
+    /// syncs the manifest, so such a manifest is outdated exactly if the segments have grown.
     public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
         -> DeletedLogState?
     {
-        try ManifestHead.read(in: directory, on: fileSystem)?.retained
+        guard let state = try ManifestHead.read(in: directory, on: fileSystem)?.retained else {
+            return nil
+        }
+        var size: Int64 = 0
+        for entry in try fileSystem.list(directory) where SegmentFileName(entry.name)?.kind == .log
+        {
+            let file = try fileSystem.open(PathName.join(directory, entry.name), .read)
+            defer { file.close() }
+            size += try file.size()
+        }
+        return size > state.size ? nil : state
     }
 
     /// The checkpoint values with which a log is opened after `PartitionLog.verifyForRestore` has closed it.

@@ -15,7 +15,7 @@ internal import Telemetry
 ///
 /// 1. List the logs of all directories, in order to detect logs that exist in more than one directory. Also create the
 /// subdirectory that keeps Apache Kafka from starting on each directory (`KafkaGuard`).
-/// 2. Replay the write-ahead journals.
+/// 2. Replay the journals, and then list the retained logs of deleted topics.
 /// 3. Open the logs.
 /// 4. Empty the journals, and call `finished`.
 ///
@@ -104,9 +104,6 @@ package final class StartupLogLoader: Sendable {
             }) {
                 shards[node.shardIndex(of: mark.key)].post { $0.adopt(mark) }
             }
-            let discarded = try open.handle.deletedLogs.load(
-                contents.deleted, in: open.handle, on: node.world.fileSystem, now: now)
-            state.withLock { $0.discarded[open.handle.id] = discarded }
             state.withLock { $0.contents[open.handle.id] = contents }
         } catch {
             handleDirectoryFailure(open, error)
@@ -132,6 +129,7 @@ package final class StartupLogLoader: Sendable {
                     let journal = try result.get()
                     journals.append(journal)
                     if journal.isReplayed { replayed.insert(open.handle.id) }
+                    try loadDeletedLogs(in: open.handle)
                 } catch {
                     handleDirectoryFailure(open, error)
                     state.withLock { $0.contents[open.handle.id] = nil }
@@ -139,6 +137,13 @@ package final class StartupLogLoader: Sendable {
             }
             openLogs(after: journals, of: replayed)
         }.start()
+    }
+
+    private func loadDeletedLogs(in directory: LogDirectoryHandle) throws(LogError) {
+        let deleted = state.withLock { $0.contents[directory.id]?.deleted } ?? []
+        let discarded = try directory.deletedLogs.load(
+            deleted, in: directory, on: node.world.fileSystem, now: now)
+        state.withLock { $0.discarded[directory.id] = discarded }
     }
 
     /// Copies the broker epoch from the clean shutdown marker to the registration file. The marker is about to be
