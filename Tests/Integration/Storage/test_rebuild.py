@@ -1,5 +1,6 @@
 """Tests the rebuild of a follower that has missed a compaction. The follower keeps its log until the copy is complete."""
 
+import os
 import shutil
 import time
 import unittest
@@ -13,7 +14,7 @@ from support.storage.rebuilds import KEYS, LIMIT, SETTINGS, CompactedTopic, coun
 
 
 class Rebuild(unittest.TestCase):
-    def begin(self, **settings):
+    def begin(self, name="table", **settings):
         """Starts three brokers. Node 3 is the only controller, and has no replica of the topic."""
         self.cluster = cluster = Cluster(3, **SETTINGS, **settings)
         self.addCleanup(cluster.stop)
@@ -22,7 +23,7 @@ class Rebuild(unittest.TestCase):
             if node.number < 3:
                 node.write_config(process_roles="broker", listeners=f"PLAINTEXT://127.0.0.1:{node.port}")
         cluster.start(LIMIT)
-        return CompactedTopic(cluster)
+        return CompactedTopic(cluster, name)
 
     def begin_slow_rebuild(self):
         """Returns a topic whose follower has started a copy that cannot finish until its throttle is removed."""
@@ -99,6 +100,23 @@ class Rebuild(unittest.TestCase):
         self.assertEqual(count_events(topic.follower, "replicaMissedCompaction"), 1)
         topic.elect_follower()
         self.assertEqual(topic.keys(), {*KEYS, b"missed"})
+
+    def test_a_crash_between_the_renames_of_a_swap_keeps_a_topic_name_of_230_characters(self):
+        topic = self.begin("t" * 230)
+        topic.stop_follower()
+        topic.delete_and_compact()
+        topic.start_follower()
+        topic.wait_for_event("replicaRebuilt")
+        topic.follower.kill()
+        # Undo the last rename of the swap.
+        data = topic.follower.properties["log.dirs"]
+        shortened = f"{data}/{topic.name[:213]}-0.{'7' * 32}"
+        os.rename(f"{data}/{topic.name}-0", f"{shortened}-future")
+        os.mkdir(f"{shortened}-delete")
+        topic.start_follower()
+        topic.wait_for_event(f"futureLogPromoted partition={topic.name}-0")
+        topic.elect_follower()
+        self.assertEqual(topic.keys(), KEYS)
 
     def test_a_rebuilt_log_has_the_outcome_of_each_transaction(self):
         topic = self.begin(producer_id_expiration_ms=5_000, producer_id_expiration_check_interval_ms=500)

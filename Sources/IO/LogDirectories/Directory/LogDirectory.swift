@@ -96,9 +96,11 @@ public final class LogDirectory: Sendable {
         var logs: [(partition: TopicPartition, path: String)] = []
         for entry in try onDisk({ () throws(FileError) in try fileSystem.list(path) })
         where entry.isDirectory {
+            let full = PathName.join(path, entry.name)
             switch LogDirectoryName(entry.name) {
-            case .log(let partition), .future(let partition, _):
-                logs.append((partition, PathName.join(path, entry.name)))
+            case .log(let partition): logs.append((partition, full))
+            case .future(let partition, _):
+                logs.append((try FutureLogName.read(in: full, on: fileSystem) ?? partition, full))
             case .metadata, .deleted, .stray, .other: break
             }
         }
@@ -200,6 +202,10 @@ public final class LogDirectory: Sendable {
 
     /// Returns the topic id (KIP-516) of the log at `path`, or nil if it is missing or unreadable.
     public func topicID(ofLogAt path: String) -> TopicID? {
+        Self.topicID(ofLogAt: path, on: fileSystem)
+    }
+
+    static func topicID(ofLogAt path: String, on fileSystem: any FileSystem) -> TopicID? {
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read()
         } catch {
@@ -265,7 +271,9 @@ public final class LogDirectory: Sendable {
             case .log(let partition): contents.logs.append((partition, full))
             case .deleted: contents.deleted.append(full)
             case .metadata: break
-            case .future(let partition, _): contents.futures.append((partition, full))
+            case .future(let partition, _):
+                contents.futures.append(
+                    (try FutureLogName.read(in: full, on: fileSystem) ?? partition, full))
             case .stray, .other:
                 guard ![LogDirectoryName.setAsideStore, KafkaGuard.name].contains(entry.name) else {
                     continue

@@ -63,6 +63,11 @@ public enum LogDirectoryName: Hashable, Sendable {
         named(partition, uniqueID, straySuffix)
     }
 
+    /// Returns true if the names of the partition's deleted logs and future logs have a shortened topic.
+    public static func isShortened(_ partition: TopicPartition) -> Bool {
+        !future(partition, .zero).hasPrefix("\(partition).")
+    }
+
     private static func named(
         _ partition: TopicPartition, _ uniqueID: UUID, _ ending: String
     ) -> String {

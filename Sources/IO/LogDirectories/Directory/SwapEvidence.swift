@@ -1,4 +1,5 @@
 public import Model
+public import Ports
 
 /// Finds out how far an interrupted swap has progressed, from the subdirectory names in the node's readable log
 /// directories. In a *swap*, a future log replaces a partition's current log (docs/design/storage.md). This type is
@@ -13,7 +14,6 @@ public import Model
 public struct SwapEvidence {
     private let deletedLogs: Set<Substring>
     private let deletedPartitions: Set<Substring>
-    private let currentPartitions: Set<Substring>
     /// The partitions' current logs (as opposed to future or deleted logs), keyed by `<topic>-<partition>`.
     ///
     /// The keys are matched against the directory names of deleted logs. Those names shorten a long topic name, so the
@@ -23,7 +23,6 @@ public struct SwapEvidence {
     public init(in contents: some Collection<LogDirectory.Contents>) {
         deletedLogs = Set(contents.flatMap(\.deleted).map(Self.nameWithoutSuffix))
         deletedPartitions = Set(deletedLogs.map(Self.partitionName))
-        currentPartitions = Set(contents.flatMap { $0.logs.map { $0.partition.description[...] } })
         currentLogs = Dictionary(grouping: contents.flatMap(\.logs)) {
             Self.partitionName(
                 Self.nameWithoutSuffix(LogDirectoryName.deleted($0.partition, .zero)))
@@ -60,10 +59,18 @@ public struct SwapEvidence {
     /// If all log directories are readable, all these logs are safe to remove. Otherwise, a `-delete` log may be the
     /// only readable copy of its partition, because its replacement may be in an unreadable directory. The method then
     /// returns a `-delete` log only if the partition's current log is in a readable directory.
-    public func removable(_ deleted: [String], areAllDirectoriesReadable: Bool) -> [String] {
+    public func removable(
+        _ deleted: [String], areAllDirectoriesReadable: Bool, on fileSystem: any FileSystem
+    ) -> [String] {
         guard !areAllDirectoriesReadable else { return deleted }
-        return deleted.filter {
-            currentPartitions.contains(Self.partitionName(Self.nameWithoutSuffix($0)))
+        return deleted.filter { path in
+            possibleReplacements(ofLogAt: path).contains { current in
+                guard LogDirectoryName.isShortened(current.partition) else { return true }
+                // Several topics can share a shortened name.
+                let id = LogDirectory.topicID(ofLogAt: path, on: fileSystem)
+                return id != nil
+                    && id == LogDirectory.topicID(ofLogAt: current.path, on: fileSystem)
+            }
         }
     }
 

@@ -209,7 +209,9 @@ public struct OfflineHandOver {
         try setAsideStrayLogs(in: directory)
         try closing.writeCheckpoints()
         let removable = SwapEvidence(in: contents.values)
-            .removable(own.deleted, areAllDirectoriesReadable: areAllDirectoriesReadable)
+            .removable(
+                own.deleted, areAllDirectoriesReadable: areAllDirectoriesReadable,
+                on: directory.fileSystem)
         try removeDeletedLogs(removable, on: directory.fileSystem)
         try JournalFile.releaseAllGroups(
             in: directory.path, salt: UInt32(truncatingIfNeeded: random()), on: directory.fileSystem

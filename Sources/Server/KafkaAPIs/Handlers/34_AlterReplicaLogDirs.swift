@@ -27,12 +27,10 @@ enum AlterReplicaLogDirsHandler {
 
         /// The error that rejects the move regardless of the replica's state, or nil.
         ///
-        /// The move is rejected if the topic name is too long to fit into the directory name of the future log. A
-        /// restarted broker reads the topic and the partition from that directory name, so the name must not be
-        /// shortened.
+        /// As in Kafka, the move is rejected if the topic name does not fit into the directory name of the future log.
+        /// Kafka reads the partition from that name when it resumes a move.
         var requestError: ErrorCode? {
-            LogDirectoryName.future(name, .zero).hasPrefix("\(name).")
-                ? targetError : .invalidTopicException
+            LogDirectoryName.isShortened(name) ? .invalidTopicException : targetError
         }
     }
 

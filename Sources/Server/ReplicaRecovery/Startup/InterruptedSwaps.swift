@@ -84,7 +84,9 @@ struct InterruptedSwaps {
     /// the only readable copy on this broker.
     func removable(_ deleted: [String], _ contents: Contents) -> [String] {
         SwapEvidence(in: contents.values)
-            .removable(deleted, areAllDirectoriesReadable: areAllDirectoriesOnline)
+            .removable(
+                deleted, areAllDirectoriesReadable: areAllDirectoriesOnline,
+                on: node.world.fileSystem)
     }
 
     /// Durably marks a future log as incomplete. The partition's current log was lost while it was being copied to the

@@ -36,6 +36,7 @@ extension Partition {
             if case let path = completePath(of: moved), path != moved.log.directory,
                 moved.log.isOnDisk
             {
+                try FutureLogName.write(name, in: moved.log.directory, on: fileSystem)
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
             // The future log is now complete. Record this fact on disk by renaming the current log's directory to a

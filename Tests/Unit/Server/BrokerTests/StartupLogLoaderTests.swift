@@ -141,6 +141,48 @@ struct LogLoadingTests {
         #expect(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 1)
     }
 
+    /// The names of the two topics differ only in the part that the names of the renamed directories omit.
+    @Test(arguments: [false, true])
+    func `a startup finds the full topic name of a replacement whose directory name is shortened`(
+        isOldLogRenamed: Bool
+    ) throws {
+        let prefix = String(repeating: "t", count: 229)
+        let names = ["a", "b"].map { TopicPartition(Identifier(prefix + $0), 0) }
+        let (handle, ids) = (directories[0].handle, [1, 2].map { UUID(high: 3, low: $0) })
+        for (name, id) in zip(names, ids) {
+            let future = handle.path(ofFuture: name, id)
+            let old = isOldLogRenamed ? LogDirectoryName.deleted(name, id) : name.description
+            for path in [future, "/data/\(old)"] {
+                let log = try PartitionLog.open(
+                    name, topicID: TopicID(id), in: path, on: disk, now: 0)
+                try VirtualReplica.append(0, to: log)
+                try log.close()
+            }
+            try FutureLogName.write(name, in: future, on: disk)
+        }
+        shard.connect(to: ShardGroup([shard]))
+        #expect(try start().errorMessage == nil)
+        #expect(try LogDirectory.logs(in: "/data", on: disk).map(\.path) == names.map(handle.path))
+        let logs = ids.map { shard.replicaManager.partitions[PartitionKey(TopicID($0), 0)]?.log }
+        #expect(logs.map { $0?.partition } == names && logs.map { $0?.logEndOffset } == [1, 1])
+    }
+
+    @Test func `an unreadable directory keeps a shortened old log only if its topic has no log`()
+        throws
+    {
+        let name = TopicPartition(Identifier(String(repeating: "t", count: 230)), 0)
+        let ids = [1, 2].map { UUID(high: 3, low: $0) }
+        let old = ids.map { "/data/\(LogDirectoryName.deleted(name, $0))" }
+        for (path, id) in zip(old + ["/data/\(name)"], ids + [ids[0]]) {
+            try disk.createDirectory(path, withParents: false)
+            disk.write(
+                Array("version: 0\ntopic_id: \(TopicID(id))".utf8), to: "\(path)/partition.metadata"
+            )
+        }
+        let evidence = SwapEvidence(in: [try directories[0].directory.takeContents()])
+        #expect(evidence.removable(old, areAllDirectoriesReadable: false, on: disk) == [old[0]])
+    }
+
     /// Creates two logs with the same name. The second has no topic ID.
     private func makeDuplicateLogs() throws -> PartitionKey {
         let id = TopicID(UUID(high: 3, low: 4))
