@@ -11,10 +11,12 @@ import time
 import unittest
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from support.checker import read_all
 from support.clients.raw_client import crc32c
 from support.cluster import Cluster, decode_binary, run
+from support.connect.databases import eventually
 from support.storage.corruption import flip
 
 MIB = 1 << 20
@@ -300,6 +302,28 @@ class Corruption(unittest.TestCase):
         ).stdout
         self.assertEqual([int(line.split(":")[0]) for line in read.splitlines()], [n for n in range(65) if n != hole])
         self.wait_for(1, "shareRecordsLost")
+
+    def test_deleting_the_records_up_to_a_corrupt_header_makes_the_rest_of_the_segment_readable(self):
+        self.begin(1, log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB)
+        self.cluster.create_topic("alone", 1, 1, segment_bytes=MIB)
+        self.write("alone", 12)
+        with open(self.file(1, "alone", "log"), "r+b") as file:
+            file.write(bytes(100))
+        self.wait_for(1, "segmentRepairFailed partition=alone-0")
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
+        for result in admin.delete_records([TopicPartition("alone", 0, 1)]).values():
+            result.result(30)
+        for is_restarted in (False, True):
+            if is_restarted:
+                self.cluster.nodes[1].kill()
+                self.cluster.nodes[1].start()
+                self.cluster.nodes[1].wait_ready()
+            self.wait_for_rounds(1)
+            eventually(lambda: "corrupt" not in self.status(), "the end of the finding", 30)
+            self.assertEqual(self.numbers("alone"), list(range(1, 12)))
+
+    def status(self):
+        return run("status", "--bootstrap-server", self.cluster.bootstrap, check=False).stdout
 
     def test_consumer_of_a_newly_damaged_segment_gets_its_error_before_the_periodic_checkpoint(self):
         self.cluster = Cluster(1, log_flush_offset_checkpoint_interval_ms=3_600_000)

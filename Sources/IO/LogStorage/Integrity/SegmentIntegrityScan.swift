@@ -5,7 +5,8 @@ internal import ProducerState
 internal import Records
 
 /// An integrity check of one segment, run in steps of about one megabyte. It verifies the CRC of every batch and, for a
-/// sealed segment, checks every index entry against the batch that it refers to.
+/// sealed segment, checks every index entry against the batch that it refers to. Corrupt bytes that held only records
+/// below the log start offset do not count as corruption.
 ///
 /// The scan is a value, so any thread can run the next step. It keeps the file open and completes even if the segment
 /// is compacted or deleted meanwhile. The result then no longer applies to the log (see
@@ -23,7 +24,7 @@ public struct SegmentIntegrityScan: Sendable {
     /// A description of the corruption found in a segment.
     public struct Corruption: Hashable, Sendable {
         public let path: String
-        /// The first corrupt offset. All batches below it are valid.
+        /// The first corrupt offset. The batches between the log start offset and this offset are valid.
         public let offset: Offset
         /// The exclusive end of the corrupt range. No corruption is known at or above it.
         public let end: Offset
@@ -67,8 +68,12 @@ public struct SegmentIntegrityScan: Sendable {
     private var hasAllRecords = true
     /// The digests of the verified batches, one per step, for comparison with other replicas.
     public private(set) var rangeDigests: [RangeDigest] = []
+    private let logStart: Offset
+    /// The corrupt ranges below the log start offset that the scan has skipped.
+    private(set) var deletedDamage: [SegmentDamage] = []
 
-    init(_ segment: Segment, isSealed: Bool, epochs: LeaderEpochCache) {
+    init(_ segment: Segment, isSealed: Bool, epochs: LeaderEpochCache, logStart: Offset = .zero) {
+        self.logStart = logStart
         self.isSealed = isSealed
         baseOffset = segment.baseOffset
         nextOffset = segment.nextOffset
@@ -89,6 +94,35 @@ public struct SegmentIntegrityScan: Sendable {
 
     /// Verifies about one megabyte more of the segment. Blocks on disk I/O.
     public mutating func step() throws(LogError) -> Progress {
+        let progress = try verifyNextBatches()
+        guard case .corrupt(let corruption) = progress, corruption.isInRecords,
+            let end = try endOfDeletedDamage()
+        else { return progress }
+        let start = LogPoint(segment: baseOffset, position: position, offset: expected)
+        deletedDamage.append(SegmentDamage(from: start, to: end))
+        (position, expected, previous) = (end.position, end.offset, end.offset)
+        _ = offsets.take { $0.position < end.position }
+        _ = times.take { $0.offset < end.offset }
+        return .inProgress(bytes: min(end.position - start.position, Self.stepSize))
+    }
+
+    /// Returns the end of the corrupt bytes at `position` if they held only records below the log start offset.
+    private func endOfDeletedDamage() throws(LogError) -> LogPoint? {
+        guard expected < logStart, let file, try file.sizeOnDisk() >= Int64(size),
+            let span = spans.span(at: position)
+        else { return nil }
+        if span.end.offset <= logStart { return span.end }
+        // A wrong digest does not show which of the span's batches is corrupt.
+        guard try !span.hasWrongDigest(in: file),
+            let next = try BatchSearch(file: file, end: span.end.position)
+                .nextBatch(after: position, expected: expected),
+            next.header.baseOffset <= logStart
+        else { return nil }
+        return LogPoint(
+            segment: baseOffset, position: next.position, offset: next.header.baseOffset)
+    }
+
+    private mutating func verifyNextBatches() throws(LogError) -> Progress {
         if isMissing {
             return corrupt(LogError.missingRecords(baseOffset..<nextOffset).description)
         }
@@ -127,7 +161,7 @@ public struct SegmentIntegrityScan: Sendable {
         {
             return .corrupt(corruption)
         }
-        if isSealed, transactions.hasMismatch {
+        if isSealed, deletedDamage.isEmpty, transactions.hasMismatch {
             return .corrupt(
                 Corruption(
                     path: transactionsPath, offset: nextOffset, end: nextOffset,
@@ -137,7 +171,9 @@ public struct SegmentIntegrityScan: Sendable {
     }
 
     private func corrupt(_ reason: String, until end: Offset? = nil) -> Progress {
-        .corrupt(Corruption(path: path, offset: expected, end: end ?? nextOffset, reason: reason))
+        let start = logStart < nextOffset ? max(expected, logStart) : expected
+        let end = end.flatMap { $0 > start ? $0 : nil } ?? nextOffset
+        return .corrupt(Corruption(path: path, offset: start, end: end, reason: reason))
     }
 
     private mutating func openFiles() throws(LogError) -> any File {

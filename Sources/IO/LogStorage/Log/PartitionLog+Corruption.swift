@@ -19,7 +19,8 @@ extension PartitionLog {
         guard let segment else { return nil }
         let isRepairable = (segment.isMissing || !segment.damage.isEmpty) && segment !== active
         guard isRepairable || segment.nextOffset <= limit else { return nil }
-        return SegmentIntegrityScan(segment, isSealed: segment !== active, epochs: epochs)
+        return SegmentIntegrityScan(
+            segment, isSealed: segment !== active, epochs: epochs, logStart: logStartOffset)
     }
 
     /// Like `scan(from:below:)`, but starts with the segment that contains `offset`.
@@ -38,14 +39,20 @@ extension PartitionLog {
     /// Returns true if the scanned segment is still part of the log and unchanged.
     public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
 
-    /// Records that `scan` has found no corruption in its segment.
+    /// Records that `scan` has found no corruption in its segment. From now on, the lookup of an offset skips the
+    /// corrupt bytes that the scan has found below the log start offset.
     ///
     /// The log's manifest file may list some of the segment's batches as unverified, for example because Apache Kafka
     /// wrote them. In that case, this method replaces the segment's entries in the manifest with the results of the
     /// scan.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
-        guard !isClosed, let segment = segment(of: scan), segment.spans.hasUnverified,
-            segment.damage.isEmpty, segment.baseOffset < local.syncedSpan.end.segment
+        guard !isClosed, let segment = segment(of: scan) else { return }
+        let found = scan.deletedDamage.filter { new in
+            !segment.damage.contains { $0.bytes.overlaps(new.bytes) }
+        }
+        segment.damage = (segment.damage + found).sorted { $0.start.position < $1.start.position }
+        guard segment.spans.hasUnverified, segment.damage.isEmpty,
+            segment.baseOffset < local.syncedSpan.end.segment
         else { return }
         var spans = scan.computedSpans
         spans.setAborted(try segment.transactionIndex.transactions())

@@ -16,6 +16,7 @@ extension LogScrubber {
 
     private func refreshCorruptionReport(of key: PartitionKey) {
         let partition = replicaManager.partitions[key]
+        if let partition { recheckPartlyDeletedRanges(of: partition) }
         let offsets = partition.map(reportableCorruption) ?? []
         context.node.setAside.setCorrupt(offsets, of: key, named: partition?.name)
         reportedCorruption[key] = offsets.isEmpty ? nil : offsets
@@ -24,6 +25,17 @@ extension LogScrubber {
             [weak self] in
             guard let self, !self.context.isClosed else { return }
             self.refreshCorruptionReport(of: key)
+        }
+    }
+
+    /// Checks an unrepaired range again if the log start offset has moved into it. The range may extend to the end of
+    /// its segment although only its first batch is corrupt.
+    private func recheckPartlyDeletedRanges(of partition: Partition) {
+        let start = partition.log.logStartOffset
+        for range in partition.corruptRanges
+        where range.isUnrepaired && range.from < start && start < range.to {
+            partition.removeCorruptRange(at: range.from)
+            scheduleUrgentCheck(at: partition.key, start..<range.to)
         }
     }
 

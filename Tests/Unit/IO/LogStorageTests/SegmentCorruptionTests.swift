@@ -64,6 +64,35 @@ struct SegmentCorruptionTests {
         #expect(slice.count == second)
     }
 
+    /// Flips a bit in the base offset, length, magic byte, CRC or records of the batch with the offsets 4 and 5.
+    @Test(arguments: [7, 8, 16, 18, 100], [5, 6, 7, 10] as [Offset])
+    func `a corrupt batch is corruption only if it has a record at or above the log start offset`(
+        byte: Int, logStart: Offset
+    ) throws {
+        var test = try written()
+        try test.stopAndStart()
+        test.log.recoveryPointWritten(test.log.recoveryPoint)
+        let size = try #require(test.system.contents(path("log"))).count / 5
+        try flip(6, of: 2 * size + byte, "log", test)
+        try test.log.advanceLogStart(to: logStart)
+        let (scan, corruption) = try damage(test)
+        #expect(corruption?.offset == (logStart == 5 ? 5 : nil))
+        guard corruption == nil else { return }
+        try test.log.segmentVerified(scan)
+        #expect(test.log.health.isWhole)
+        #expect(try test.readAll().count == 11 - Int(logStart.rawValue) / 2)
+    }
+
+    @Test func `a scan that has skipped corrupt deleted records still finds later corruption`()
+        throws
+    {
+        let test = try written()
+        let size = try #require(test.system.contents(path("log"))).count / 5
+        for batch in [1, 4] { try flip(0, of: batch * size + 100, "log", test) }
+        try test.log.advanceLogStart(to: 4)
+        #expect(try damage(test).1?.offset == 8)
+    }
+
     /// Repairs the segment with batches from `other`. Returns true if the repair completed.
     private func repair(_ test: TestLog, _ scan: SegmentIntegrityScan, from other: TestLog?) throws
         -> Bool
