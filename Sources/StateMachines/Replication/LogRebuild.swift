@@ -1,37 +1,14 @@
 public import Model
 
 /// The state machine of a follower that must replace its log with a copy of the leader's log (decisions 0350 and 0507).
-/// It decides when the copy starts, and how long the follower stays out of the ISR in the meantime. Its state is valid
+/// It decides when the copy starts, and whether the follower stays out of the ISR in the meantime. Its state is valid
 /// for one leader epoch.
-///
-/// The follower stays out of the ISR by pausing its regular fetches at the high watermark. This works with Apache Kafka
-/// leaders too, because a leader adds a follower to the ISR only after a fetch at or above the high watermark.
-///
-/// If the follower's records are damaged or might differ from the leader's records, the pause can last until the log is
-/// replaced. In all other cases, the pause is limited:
-///
-/// - The follower pauses only if it is certainly outside the ISR, and the ISR has enough other replicas.
-/// - The pause lasts at most `isrDelayMax`.
-/// - If the leader commits a record that the follower lacks, the pause ends within `unreplicatedTimeMax`.
 public struct LogRebuild: Sendable {
-    /// The longest time for which a follower deliberately stays out of the ISR.
-    ///
-    /// While a follower replaces its log with a new copy from the leader, it delays its regular fetches, so that the
-    /// leader does not add it to the ISR. The delay may exceed this limit only if the follower's records are damaged or
-    /// might differ from the leader's records.
-    public static let isrDelayMax = Duration.seconds(10)
-    /// The longest time for which a follower keeps its fetches paused after the leader has committed a new record. The
-    /// value equals Apache Kafka's default `replica.fetch.backoff.ms`.
-    ///
-    /// A follower pauses its regular fetches to stay out of the ISR while it replaces its log with a new copy from the
-    /// leader. The pause may exceed this limit if the follower's records are damaged or might differ from the leader's
-    /// records.
-    static let unreplicatedTimeMax = Duration.seconds(1)
     /// How long a log rebuild may stay queued before the follower reports `Obstacle.busy`. A rebuild replaces the
     /// follower's log with a new copy from the leader.
     ///
     /// A rebuild is queued if, for example, too many other logs are being rebuilt. In the meantime, the follower may
-    /// pause its fetches to stay out of the ISR (see `admitFetch`).
+    /// pause its fetches to stay out of the ISR (see `admitsFetch`).
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
     /// The maximum backoff before a follower tries again to rebuild its log from the leader's log.
@@ -52,40 +29,18 @@ public struct LogRebuild: Sendable {
         case failure(String)
     }
 
-    /// A period during which the follower sends no Fetch requests. The leader cannot add a follower to the ISR unless
-    /// the follower fetches, so the pause gives the follower time to rebuild its log first.
-    private struct Delay {
-        let start: Instant
-        /// The follower's log end offset at the time when the follower paused its Fetch requests.
-        let logEnd: Offset
-        /// The last time at which the leader reported a high watermark at or below the follower's `logEnd`. At that
-        /// time, the follower had all committed records.
-        var leaderIdleAt: Instant
-
-        var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
-    }
-
     /// The current attempt to rebuild the follower's log, or nil if no attempt is running.
     public var replacement: LogReplacement?
     public private(set) var obstacle: Obstacle?
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
-    private var isOutsideISR: Bool
-    /// The temporary pause in the follower's regular fetches, or nil if no pause has begun. The pause keeps the
-    /// follower out of the ISR while the follower replaces its log with a new copy from the leader.
-    private var delay: Delay?
     /// The time at which the follower queued its next attempt to replace its log with a new copy from the leader. The
     /// value is nil if no attempt is queued.
     private var queuedSince: Instant?
     private var failures = 0
     private var retryAt = Instant.zero
 
-    /// Creates the state of a follower that must replace its log with a new copy from the leader.
-    ///
-    /// - Parameter isOutsideISR: True if the follower is certainly outside the ISR. Pass false if the follower has
-    ///   already fetched in the current leader epoch, because that fetch could make the leader add the follower to the
-    ///   ISR.
-    public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
+    public init() {}
 
     /// Checks the batches that a follower has fetched for offset gaps, which the leader's compaction may have caused. A
     /// batch has a gap if offsets are missing within the batch or directly before it.
@@ -113,41 +68,16 @@ public struct LogRebuild: Sendable {
 
     // MARK: The ISR
 
-    /// Processes the high watermark in a Fetch response from the leader. Every ISR member has all records below the
-    /// high watermark. If `logEnd` is below the high watermark, this follower therefore cannot be in the ISR.
-    ///
-    /// - Parameter logEnd: The follower's log end offset before it appends the records of the response.
-    public mutating func leaderResponded(highWatermark: Offset, logEnd: Offset, now: Instant) {
+    public mutating func leaderResponded(highWatermark: Offset) {
         leaderHighWatermark = max(leaderHighWatermark ?? .zero, highWatermark)
-        if logEnd < highWatermark { isOutsideISR = true }
-        if let delay, now < delay.end, highWatermark <= delay.logEnd {
-            self.delay?.leaderIdleAt = now
-        }
     }
 
-    /// Returns true if the follower may fetch from `logEnd` now. The caller must then send that fetch.
+    /// Returns true if a follower outside the ISR that has damaged or unreliable records may fetch from `logEnd`.
     ///
-    /// The follower should rebuild its log (replace it with a copy of the leader's log) before it joins the ISR. A
-    /// fetch at or above the high watermark would make the leader add the follower to the ISR, so this method can delay
-    /// such a fetch. It delays no fetch while a rebuild is impossible (`obstacle` is set).
-    ///
-    /// - Parameter isNeededInISR: True if the ISR is too small to accept writes, or contains only the leader. The
-    ///   follower then normally fetches without delay.
-    /// - Parameter lacksRecords: True if the follower is outside the ISR, and its records are damaged or might differ
-    ///   from the leader's records. The delay then lasts until the rebuild is complete, even if `isNeededInISR` is
-    ///   true.
-    public mutating func admitFetch(
-        from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
-    ) -> Bool {
-        if let leaderHighWatermark, logEnd < leaderHighWatermark { return true }
-        if lacksRecords, obstacle == nil { return false }
-        if isOutsideISR, obstacle == nil, !isNeededInISR {
-            let current = delay ?? Delay(start: now, logEnd: logEnd, leaderIdleAt: now)
-            delay = current
-            if now < current.end { return false }
-        }
-        isOutsideISR = false
-        return true
+    /// A leader, including an Apache Kafka leader, adds a follower to the ISR after a fetch at or above the high
+    /// watermark. Such a fetch therefore waits for the swap, unless an obstacle prevents the rebuild.
+    public func admitsFetch(from logEnd: Offset) -> Bool {
+        obstacle != nil || logEnd < leaderHighWatermark ?? .zero
     }
 
     // MARK: Attempts

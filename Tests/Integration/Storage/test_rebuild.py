@@ -2,12 +2,12 @@
 
 import os
 import shutil
-import time
 import unittest
 
 from confluent_kafka import Producer
 
 from support.cluster import Cluster, run
+from support.cluster_state import read_partition
 from support.storage.backups import read
 from support.storage.mirrors import MirrorTestCase, new_cluster, raw_batches, write
 from support.storage.rebuilds import KEYS, LIMIT, SETTINGS, CompactedTopic, count_events, wait
@@ -80,8 +80,7 @@ class Rebuild(unittest.TestCase):
     def test_a_follower_whose_copy_is_throttled_replicates_the_records_that_the_leader_commits(self):
         topic = self.begin_slow_rebuild()
         topic.write({b"later": b"value"})
-        # A Kafka follower would have the record now. This follower may stay out of the ISR for one more second.
-        time.sleep(5)
+        topic.wait_for(leader=1, isr={1, 2})
         topic.leader.kill()
         topic.tool("configs", "--alter", "--topic", topic.name, "--add-config", "unclean.leader.election.enable=true")
         topic.wait_for(leader=2, isr={2})
@@ -145,6 +144,23 @@ class Rebuild(unittest.TestCase):
         topic.elect_follower()
         self.assertEqual(topic.keys(), {*KEYS, b"committed", b"last"})
         self.assertEqual(topic.keys("read_uncommitted"), {*KEYS, b"committed", b"aborted-later", b"last"})
+
+    def test_a_follower_that_has_missed_only_overwritten_values_keeps_its_log(self):
+        topic = self.begin()
+        # The follower has this tombstone, so its removal is no reason for a later rebuild.
+        topic.delete_and_compact()
+        topic.stop_follower()
+        topic.write({b"counter": b"first"})
+        topic.write({b"counter": b"second"})
+
+        def is_compacted():
+            topic.write({b"filler": b"filler"})
+            return b"first" not in [message.value() for message in read_partition(topic.client, topic.name, 0)]
+
+        wait("the compaction", is_compacted)
+        topic.start_follower()
+        topic.wait_for(leader=1, isr={1, 2})
+        self.assertEqual(count_events(topic.follower, "replicaMissedCompaction"), 0)
 
     def test_a_gap_in_a_topic_that_is_not_compacted_leaves_the_records_of_the_follower_in_place(self):
         topic = self.begin()

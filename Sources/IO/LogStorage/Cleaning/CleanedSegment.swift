@@ -33,6 +33,8 @@ public struct CleanedSegment: Sendable {
     let segmentInfo: SealedSegmentInfo
     /// The producer state after the segment's batches, if the segment replaces missing records.
     var producers: ProducerStateTable?
+    /// The tombstone removal end that the log must have before the swap.
+    var tombstoneRemovalEnd = Offset.zero
 
     /// The offset range that the replaced segments cover.
     public var offsets: Range<Offset> { segmentInfo.baseOffset..<segmentInfo.nextOffset }

@@ -30,6 +30,7 @@ struct CompactionTask: SegmentRewriteTask {
     private var groups: [Range<Int>] = []
     private var rewriter: SegmentRewriter?
     private var outcome: CleanerStats
+    private var tombstoneRemovalEnd = Offset.zero
     /// The lowest valid base offset for the next batch.
     private(set) var verifiedUpTo: Offset
 
@@ -239,16 +240,23 @@ struct CompactionTask: SegmentRewriteTask {
     private mutating func write(
         _ batch: RecordBatchView, _ filter: CompactionBatchFilter
     ) throws(LogError) {
-        let kept: RecordBatchView
+        let kept: RecordBatchView?
         do throws(RecordBatchError) {
             switch try filter.decision(on: batch, &transactions) {
-            case .discarded: return
+            case .discarded: kept = nil
             case .unchanged: kept = batch
             case .rewritten(let bytes): kept = try RecordBatchView(bytes)
             }
         } catch {
             throw .corruptBatch(error)
         }
+        // Only a batch with a tombstone or a removable marker gets a delete horizon.
+        if let horizon = batch.header.deleteHorizon, horizon <= plan.expiryTime,
+            kept?.recordCount ?? 0 < batch.recordCount
+        {
+            tombstoneRemovalEnd = batch.nextOffset
+        }
+        guard let kept else { return }
         try rewriter?.append(kept)
         outcome.bytesWritten += kept.sizeInBytes
     }
@@ -264,7 +272,8 @@ struct CompactionTask: SegmentRewriteTask {
         return .ready(
             CleanedSegment(
                 directory: plan.directory,
-                replaced: plan.sources[range].map(\.baseOffset), segmentInfo: segmentInfo),
+                replaced: plan.sources[range].map(\.baseOffset), segmentInfo: segmentInfo,
+                tombstoneRemovalEnd: tombstoneRemovalEnd),
             bytes: 0)
     }
 }

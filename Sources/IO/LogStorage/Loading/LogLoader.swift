@@ -290,6 +290,7 @@ struct LogLoader {
             head.startOffset = evidence.startOffset
             if stored == nil {
                 (head.unlistedEnd, head.isTiered) = (end.offset, head.isTiered || mayBeTiered)
+                head.tombstoneRemovalEnd = end.offset
             }
             if end.offset < history.recoveryPoint { head.isRecoveryPointStale = true }
             if plan.loss != nil { head.generation += 1 }

@@ -57,8 +57,11 @@ extension PartitionLog {
     ///
     /// - Parameter epochStarts: The leader epochs that start among these offsets in the log from which the batches were
     ///   read, in ascending order.
+    /// - Parameter sourceRemovalEnd: The tombstone removal end of the log that the batches come from. If the value is
+    ///   nil, any offset gap may have held a tombstone.
     public func append(
-        replicated bytes: SharedBytes, epochStarts: [LeaderEpochCache.Entry] = [], now: Timestamp
+        replicated bytes: SharedBytes, epochStarts: [LeaderEpochCache.Entry] = [],
+        sourceRemovalEnd: Offset? = nil, now: Timestamp
     ) throws(LogError) -> AppendResult? {
         try checkOpen()
         let headers = try checkedHeaders(bytes)
@@ -75,7 +78,9 @@ extension PartitionLog {
             }
             expected = header.nextOffset
         }
-        if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
+        if let endAfterGap {
+            try prepareCopiedGap(endingAt: endAfterGap, sourceRemovalEnd: sourceRemovalEnd)
+        }
         let next = epochCache(afterAppending: headers, starts: epochStarts)
         if let next { try saveEpochsBeforeAppend(next) }
         defer {

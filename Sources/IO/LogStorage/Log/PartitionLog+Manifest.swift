@@ -207,6 +207,21 @@ extension PartitionLog {
     /// batch.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
+    public var tombstoneRemovalEnd: Offset { local.manifest.head.tombstoneRemovalEnd }
+
+    /// Prepares the manifest for copied batches whose last offset gap lies in or before the batch that ends at `end`.
+    ///
+    /// - Parameter sourceRemovalEnd: The tombstone removal end of the log that the batches come from, if it is known.
+    func prepareCopiedGap(endingAt end: Offset, sourceRemovalEnd: Offset?) throws(LogError) {
+        let removalEnd = sourceRemovalEnd ?? end
+        let isRaised = removalEnd > max(logEndOffset, tombstoneRemovalEnd)
+        if isRaised { local.manifest.edit { $0.tombstoneRemovalEnd = removalEnd } }
+        try permitGap(beforeBatchEndingAt: end)
+        // A batch with a gap inside can survive a power loss without the next flush. A known value rarely changes, so
+        // it is synced at once. An unknown value would need a sync for every append.
+        if isRaised, sourceRemovalEnd != nil { try local.storeManifest(by: .now) }
+    }
+
     /// True if the log may lack tombstones or transaction markers, because the leader's compaction removed them before
     /// this replica fetched them (decision 0350). Emptying the log clears the value.
     public var needsRebuild: Bool { local.manifest.head.needsRebuild }

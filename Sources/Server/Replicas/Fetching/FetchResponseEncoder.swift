@@ -134,8 +134,10 @@ package struct FetchResponseEncoder: ~Copyable {
 
     private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult) {
         let currentLeader = includesCurrentLeader ? result.currentLeader : nil
-        let tags = (result.divergingEpoch == nil ? 0 : 1) + (currentLeader == nil ? 0 : 1)
-        frame.writer.unsignedVarint(UInt32(tags + (result.epochStarts.isEmpty ? 0 : 1)))
+        let tags =
+            (result.divergingEpoch == nil ? 0 : 1) + (currentLeader == nil ? 0 : 1)
+            + (result.epochStarts.isEmpty ? 0 : 1) + (result.tombstoneRemoval == nil ? 0 : 1)
+        frame.writer.unsignedVarint(UInt32(tags))
         if let diverging = result.divergingEpoch {
             frame.writer.unsignedVarint(0)
             frame.writer.unsignedVarint(13)
@@ -156,6 +158,7 @@ package struct FetchResponseEncoder: ~Copyable {
             frame.writer.unsignedVarint(UInt32(field.data.count))
             frame.writer.bytes(field.data)
         }
+        result.tombstoneRemoval?.write(to: &frame.writer)
     }
 
     private mutating func nodes(_ nodes: [Node]) {

@@ -168,7 +168,9 @@ package final class FutureReplica {
     private func appendFromSource(_ bytes: SharedBytes) throws(LogError) {
         let source = partition.log
         let starts = source.epochStarts(from: log.logEndOffset, upTo: source.logEndOffset)
-        _ = try log.append(replicated: bytes, epochStarts: starts, now: loop.wallTime)
+        _ = try log.append(
+            replicated: bytes, epochStarts: starts, sourceRemovalEnd: source.tombstoneRemovalEnd,
+            now: loop.wallTime)
     }
 
     /// Reports a copy that cannot outrun the partition's writes, and schedules the next step.
@@ -225,7 +227,8 @@ package final class FutureReplica {
                 throw .corruptBatch(error)
             }
             _ = try log.append(
-                replicated: bytes[0..<size], epochStarts: response.epochStarts, now: loop.wallTime)
+                replicated: bytes[0..<size], epochStarts: response.epochStarts,
+                sourceRemovalEnd: response.tombstoneRemovalEnd, now: loop.wallTime)
             guard reached != nil else { return scheduleStep(after: Self.retryBackoff) }
             copiedEnd = reached
             chunkAppended(size)

@@ -303,9 +303,10 @@ extension Partition {
     }
 
     /// Appends records that this follower fetched from the leader. Throws if they do not continue the log.
-    func appendFetched(_ records: SharedBytes, epochStarts: [LeaderEpochCache.Entry] = [])
-        throws(LogError)
-    {
+    func appendFetched(
+        _ records: SharedBytes, epochStarts: [LeaderEpochCache.Entry] = [],
+        leaderRemovalEnd: Offset? = nil
+    ) throws(LogError) {
         guard !records.isEmpty, !lifecycle.isSwapping else { return }
         guard hasSpaceAsFollower(for: records) else { throw directory.noSpace }
         defer {
@@ -321,7 +322,8 @@ extension Partition {
         log.tailBudget = tailBudget
         defer { log.tailBudget = nil }
         _ = try log.append(
-            replicated: records, epochStarts: epochStarts, now: context.loop.wallTime)
+            replicated: records, epochStarts: epochStarts, sourceRemovalEnd: leaderRemovalEnd,
+            now: context.loop.wallTime)
         context.metrics.recordReplicationBytesIn(bytes: records.count)
         // No fetch needs waking: consumers wait only for the high watermark, and followers fetch from the leader.
     }

@@ -241,6 +241,9 @@ extension Partition {
         result.lastStableOffset = lastStableOffset
         result.readableEnd = readableEnd(for: reader)
         result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
+        if reader.isFollower || target.logCopy != nil, settings.cleaning != nil {
+            result.tombstoneRemoval = TombstoneRemovalField(end: log.tombstoneRemovalEnd)
+        }
         return result
     }
 

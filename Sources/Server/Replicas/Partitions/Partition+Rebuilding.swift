@@ -16,12 +16,14 @@ internal import Telemetry
 extension Partition {
     // MARK: The follower
 
-    /// Checks whether the leader's compaction may have removed a tombstone or a transaction marker before this follower
-    /// could fetch it. The sign of this is an offset gap in the fetched `records`. If there is such a gap, the follower
-    /// starts to replace its log with a new copy from the leader.
+    /// Starts a rebuild if the leader's compaction has removed a tombstone or a transaction marker before this follower
+    /// could fetch it. Call this method before the follower appends `records`.
     ///
-    /// Call this method before the follower appends `records`.
-    func checkForMissedCompaction(in records: SharedBytes, leaderHighWatermark: Offset)
+    /// - Parameter leaderRemovalEnd: The leader's tombstone removal end. An Apache Kafka leader sends none, so any
+    ///   offset gap in its log may have held a tombstone.
+    func checkForMissedCompaction(
+        in records: SharedBytes, leaderHighWatermark: Offset, leaderRemovalEnd: Offset?
+    )
         throws(LogError)
     {
         // Replace the follower's log with a new copy from the leader only if the topic is compacted. In other topics,
@@ -31,7 +33,7 @@ extension Partition {
         if settings.cleaning != nil,
             let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
         {
-            if !log.needsRebuild {
+            if !log.needsRebuild, log.logEndOffset < leaderRemovalEnd ?? end {
                 try log.setNeedsRebuild(true)
                 context.node.log.info(
                     "replicaMissedCompaction",
@@ -77,18 +79,10 @@ extension Partition {
             below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
-    /// Resumes the rebuild of this follower's log, if the log still needs a rebuild. A rebuild replaces the log with a
-    /// new copy from the leader. Call this method when a new leader epoch begins, before the follower's first fetch.
-    func resumeRebuild() {
-        guard rebuildCause != nil else { return }
-        rebuilder = ReplicaRebuilder(
-            self, isOutsideISR: !assigned.inSyncReplicas.contains(context.nodeID))
-    }
-
     /// Starts to rebuild the log from the leader if this follower needs a rebuild and has not started it yet.
     func startRebuildIfNeeded() {
         guard rebuilder == nil, follower != nil, rebuildCause != nil else { return }
-        rebuilder = ReplicaRebuilder(self, isOutsideISR: false)
+        rebuilder = ReplicaRebuilder(self)
     }
 
     /// Repairs a corrupt log by replacing the whole log with a new copy from the leader. Returns false if such a

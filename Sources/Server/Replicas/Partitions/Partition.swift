@@ -238,7 +238,7 @@ package final class Partition {
             FollowerReplica(
                 state: state, logEnd: log.logEndOffset, acknowledgedEnd: acknowledgeableEnd,
                 highWatermark: known))
-        resumeRebuild()
+        startRebuildIfNeeded()
         syncIfNeeded()
         replicaManager.followerListener?.followingBegan(self)
     }

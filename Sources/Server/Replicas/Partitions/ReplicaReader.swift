@@ -20,7 +20,7 @@ package final class ReplicaReader {
         package let isRetriable: Bool
         /// The error code of the replica's response, if the response had an error.
         private(set) var error: ErrorCode?
-        /// The end of the records that a follower lacks from the fetch offset on, if it has lost or deleted them.
+        /// The end of the records that a follower lacks from the fetch offset on, if it has lost their segments.
         package private(set) var missingEnd: Offset?
 
         init(_ cause: String, isRetriable: Bool = false) {
@@ -35,10 +35,8 @@ package final class ReplicaReader {
             ]
             self.init(error.name, isRetriable: retriable.contains(error))
             self.error = error
-            let lacksRecords: [ErrorCode] = [
-                .corruptMessage, .kafkaStorageError, .offsetOutOfRange,
-            ]
-            if lacksRecords.contains(error), logStartOffset > .zero { missingEnd = logStartOffset }
+            let isDamaged = error == .corruptMessage || error == .kafkaStorageError
+            if isDamaged, logStartOffset > .zero { missingEnd = logStartOffset }
         }
     }
 
@@ -52,6 +50,7 @@ package final class ReplicaReader {
         let divergence: OffsetAndEpoch?
         /// The entries of the `EpochStartsField`, which the leader returns for the purpose `.replacement`.
         let epochStarts: [LeaderEpochCache.Entry]
+        let tombstoneRemovalEnd: Offset?
     }
 
     /// The purpose of a fetch, which determines the optional fields of the request.
@@ -170,7 +169,9 @@ package final class ReplicaReader {
                     logStartOffset: Offset(partitionData.logStartOffset),
                     highWatermark: Offset(partitionData.highWatermark),
                     divergence: partitionData.divergence,
-                    epochStarts: EpochStartsField.entries(in: partitionData.unknownTaggedFields)))
+                    epochStarts: EpochStartsField.entries(in: partitionData.unknownTaggedFields),
+                    tombstoneRemovalEnd: TombstoneRemovalField(
+                        in: partitionData.unknownTaggedFields)?.end))
         }
     }
 }

@@ -28,7 +28,7 @@ final class ReplicaRebuilder {
 
     private unowned let partition: Partition
     private let leadership: PartitionLeadership
-    private var state: LogRebuild
+    private var state = LogRebuild()
     /// The client that fetches the leader's records in order to rebuild this follower's log. The value is nil while no
     /// rebuild is running.
     private var reader: ReplicaReader?
@@ -38,14 +38,10 @@ final class ReplicaRebuilder {
     private var context: ShardContext { partition.context }
 
     /// Creates the rebuilder for the partition's current leader epoch.
-    ///
-    /// - Parameter isOutsideISR: True if the follower is not in the ISR when the leader epoch begins. See
-    ///   `LogRebuild.init`.
-    init(_ partition: Partition, isOutsideISR: Bool) {
+    init(_ partition: Partition) {
         self.partition = partition
         leadership = PartitionLeadership(
             leader: partition.assigned.leader, epoch: partition.assigned.leaderEpoch)
-        state = LogRebuild(isOutsideISR: isOutsideISR)
         schedulePoll()
     }
 
@@ -66,27 +62,22 @@ final class ReplicaRebuilder {
     /// If the result is false, the replica fetcher must wait until `resumeFetching` wakes it.
     func admitFetch() -> Bool {
         // Try to start rebuilding the log first. If that is impossible, for example because the disk is full, the call
-        // records the obstacle in `state`. `state.admitFetch` needs this information, because it must not pause the
+        // records the obstacle in `state`. `state.admitsFetch` needs this information, because it must not pause the
         // follower's fetches for a rebuild that cannot run.
         startAttemptIfDue()
-        let assigned = partition.assigned
-        let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
         let lacksRecords =
-            !assigned.inSyncReplicas.contains(context.nodeID)
+            !partition.assigned.inSyncReplicas.contains(context.nodeID)
             && [.damage, .unreliableRecords].contains(partition.rebuildCause)
-        isFetchDelayed = !state.admitFetch(
-            from: partition.log.logEndOffset, isNeededInISR: assigned.inSyncReplicas.count < wanted,
-            lacksRecords: lacksRecords, now: context.loop.now)
+        isFetchDelayed = lacksRecords && !state.admitsFetch(from: partition.log.logEndOffset)
         return !isFetchDelayed
     }
 
     func leaderResponded(highWatermark: Offset) {
-        let logEnd = partition.log.logEndOffset
-        state.leaderResponded(highWatermark: highWatermark, logEnd: logEnd, now: context.loop.now)
-        if logEnd < highWatermark { resumeFetching() }
+        state.leaderResponded(highWatermark: highWatermark)
+        if partition.log.logEndOffset < highWatermark { resumeFetching() }
     }
 
-    /// Handles a follower that may have missed tombstones or transaction markers below `end`.
+    /// Handles an offset gap below `end` in the batches that the follower has fetched.
     ///
     /// If the follower is building a replacement for its log, it must now copy all records below `end` from the leader.
     /// If the copy from the leader has already finished below `end`, it cannot be extended, so this method discards the

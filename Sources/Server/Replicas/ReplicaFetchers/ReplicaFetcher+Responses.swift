@@ -155,10 +155,13 @@ extension ReplicaFetcher {
         if partition.isThrottledFollower, !records.isEmpty {
             context.node.followerQuota.record(records.count, at: context.loop.now)
         }
+        let removalEnd = TombstoneRemovalField(in: data.unknownTaggedFields)?.end
         try partition.checkForMissedCompaction(
-            in: records, leaderHighWatermark: Offset(data.highWatermark))
+            in: records, leaderHighWatermark: Offset(data.highWatermark),
+            leaderRemovalEnd: removalEnd)
         try partition.appendFetched(
-            records, epochStarts: EpochStartsField.entries(in: data.unknownTaggedFields))
+            records, epochStarts: EpochStartsField.entries(in: data.unknownTaggedFields),
+            leaderRemovalEnd: removalEnd)
         partition.applyLeaderHighWatermark(
             Offset(data.highWatermark), logStart: Offset(data.logStartOffset))
         member.lag = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)

@@ -118,6 +118,7 @@ package struct FetchPartitionResult: Sendable {
     var lastStableOffset: Offset = .none
     var logStartOffset: Offset = .none
     var divergingEpoch: OffsetAndEpoch?
+    var tombstoneRemoval: TombstoneRemovalField?
     /// The leader hint that accompanies NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH (KIP-951).
     package var currentLeader: Leader?
     /// The replica that the consumer should fetch from next. If set, the result has no records.

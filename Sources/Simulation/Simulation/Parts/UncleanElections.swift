@@ -31,9 +31,8 @@ final class UncleanElections: SwarmPart {
         let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
         guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
         var settings = [("internal.segment.bytes", "1024")]
-        // Use a compacted topic in most runs, so that the test covers log rebuilds. In a rebuild, a follower copies its
-        // log from the leader again. A rebuild happens if the leader compacts records before the follower has fetched
-        // them.
+        // Use a compacted topic in most runs, so that the test covers log rebuilds. A rebuild happens if the leader
+        // removes a tombstone before the follower has fetched it.
         if selection.has(.compaction) || cluster.isChosen(oneIn: 2) {
             settings = RecordWorkloads.compaction()
         } else if selection.has(.retention) {

@@ -38,6 +38,8 @@ extension ManifestHead {
         writer.bool(needsRebuild)
         writer.bool(loss?.isJournalLost == true)
         writer.bool(isRebuilt)
+        writer.bool(true)
+        writer.int64(tombstoneRemovalEnd.rawValue)
         return writer.finish()
     }
 
@@ -79,6 +81,10 @@ extension ManifestHead {
         needsRebuild = try reader.bool()
         if try reader.bool() { loss?.isJournalLost = true }
         isRebuilt = try reader.bool()
+        // An earlier version of Martlet leaves zeros here, and may have compacted any synced batch.
+        tombstoneRemovalEnd =
+            try reader.bool()
+            ? Offset(try reader.int64()) : max(syncedPoint.offset, gapEnd, unlistedEnd)
     }
 }
 

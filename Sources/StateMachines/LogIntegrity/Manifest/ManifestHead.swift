@@ -51,6 +51,12 @@ public struct ManifestHead: Hashable, Sendable {
     /// tombstones or transaction markers, because the leader's compaction removed them before this replica could fetch
     /// them.
     public var needsRebuild = false
+    /// The *tombstone removal end*: the end offset of the last batch from which compaction has removed an expired
+    /// tombstone or transaction marker, in this log or in a log from which this log has copied an offset gap. A
+    /// follower whose log reaches this offset has missed no such removal.
+    ///
+    /// The value never decreases. It is an upper bound for batches that Apache Kafka may have compacted.
+    public var tombstoneRemovalEnd = Offset.zero
     /// True if this log was copied from the leader to replace the replica's old log.
     ///
     /// If the replacement is interrupted, the old log's files can remain on disk. This flag makes the broker keep these

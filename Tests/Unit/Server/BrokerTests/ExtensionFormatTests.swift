@@ -146,6 +146,15 @@ struct ExtensionFormatTests {
         #expect(EpochStartsField.entries(in: [starts]) == [.init(epoch: 1, startOffset: 2)])
     }
 
+    @Test func `the tombstone removal end of a Fetch response keeps its encoding`() {
+        var writer = ByteWriter()
+        TombstoneRemovalField(end: 2).write(to: &writer)
+        let bytes = writer.finish()
+        #expect(bytes.array == [0xd8, 0x9a, 0x01, 8, 0, 0, 0, 0, 0, 0, 0, 2])
+        #expect(
+            TombstoneRemovalField(in: [RawTaggedField(tag: 0x4d58, data: bytes[4..<12])])?.end == 2)
+    }
+
     @Test func `the log origin of a Fetch request for the metadata log keeps its encoding`() {
         var fetch = Raft.Request.FetchRequest(
             term: Term(1), replica: ReplicaKey(BrokerID(2)), offset: Offset(3),

@@ -51,6 +51,36 @@ struct FutureReplicaTests {
         #expect(replica.partition.rebuilder?.admitFetch() == true)
     }
 
+    /// The follower's log ends at offset 3. An Apache Kafka leader sends no tombstone removal end.
+    @Test(arguments: [(0, false), (3, false), (4, true), (nil, true)] as [(Offset?, Bool)])
+    func `an offset gap causes a rebuild only if a missed tombstone may have been removed`(
+        leaderRemovalEnd: Offset?, needsRebuild: Bool
+    ) throws {
+        let replica = try VirtualReplica(3, compacted)
+        let (partition, records) = (replica.partition, try VirtualReplica.batch(of: 1, from: 5))
+        partition.apply(
+            ReplicaAssignmentState(
+                leader: 2, leaderEpoch: 1, partitionEpoch: PartitionEpoch(1), replicas: [1, 2, 3],
+                inSyncReplicas: [2, 3]))
+        try partition.checkForMissedCompaction(
+            in: records, leaderHighWatermark: 6, leaderRemovalEnd: leaderRemovalEnd)
+        try partition.appendFetched(records, leaderRemovalEnd: leaderRemovalEnd)
+        #expect(partition.log.needsRebuild == needsRebuild)
+        #expect(partition.log.tombstoneRemovalEnd == (needsRebuild ? leaderRemovalEnd ?? 6 : 0))
+        #expect(partition.rebuilder?.admitFetch() != false, "The follower joins the ISR at once.")
+    }
+
+    @Test func `a move keeps the tombstone removal end`() throws {
+        let replica = try VirtualReplica(3, compacted)
+        replica.lead(by: 2, in: 1)
+        try replica.partition.appendFetched(
+            VirtualReplica.batch(of: 1, from: 9), leaderRemovalEnd: 5)
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+        #expect(replica.partition.log.tombstoneRemovalEnd == 5)
+    }
+
     @Test func `a follower whose rebuild waits for other rebuilds resumes fetching`() throws {
         let replica = try VirtualReplica(3)
         let partition = replica.partition

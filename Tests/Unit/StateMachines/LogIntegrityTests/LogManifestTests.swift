@@ -1,3 +1,4 @@
+import Bytes
 import LogIntegrity
 import Model
 import TestSupport
@@ -21,5 +22,16 @@ struct LogManifestTests {
         manifest.head.generation += 1
         manifest.claim(upTo: spans[2]) { _ in Array(spans[..<2]) }
         #expect(manifest.head.replayStart == spans[2].end)
+    }
+
+    @Test func `a head without a tombstone removal end assumes the end of the synced batches`()
+        throws
+    {
+        var head = ManifestHead(logID: LogIdentity(UUID(high: 1, low: 2)), startingAt: 20)
+        head.tombstoneRemovalEnd = 5
+        let bytes = head.encoded().array
+        #expect(try ManifestHead(decoding: SharedBytes(bytes)).tombstoneRemovalEnd == 5)
+        let earlier = SharedBytes(Array(bytes.dropLast(9)) + [UInt8](repeating: 0, count: 9))
+        #expect(try ManifestHead(decoding: earlier).tombstoneRemovalEnd == 20)
     }
 }

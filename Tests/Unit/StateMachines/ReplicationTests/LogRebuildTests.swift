@@ -6,16 +6,11 @@ import Testing
 
 @Suite("Rebuilding a log that missed a compaction")
 struct LogRebuildTests {
-    /// Returns the rebuild of a follower that has fetched from offset 10 while the high watermark was 100.
+    /// Returns the rebuild of a follower whose leader has returned the high watermark 100.
     private func lagging() -> LogRebuild {
-        var rebuild = LogRebuild(isOutsideISR: false)
-        rebuild.leaderResponded(highWatermark: 100, logEnd: 10, now: at(0))
+        var rebuild = LogRebuild()
+        rebuild.leaderResponded(highWatermark: 100)
         return rebuild
-    }
-
-    /// Returns whether the follower may fetch, for each pair of a log end offset and a time in seconds.
-    private func admissions(_ rebuild: inout LogRebuild, _ fetches: [(Offset, Int64)]) -> [Bool] {
-        fetches.map { rebuild.admitFetch(from: $0, isNeededInISR: false, now: at($1)) }
     }
 
     @Test func `a gap before a batch and a gap inside a batch are both found`() {
@@ -32,88 +27,18 @@ struct LogRebuildTests {
         #expect(LogRebuild.endOfLastGap(in: [(12..<14, 1)], after: 10, below: 11) == 14)
     }
 
-    /// Returns the number of milliseconds for which a follower delays its fetch at the leader's high watermark.
-    ///
-    /// - Parameter highWatermark: Returns the high watermark of the leader's response at the given number of
-    ///   milliseconds, or nil if no response arrives at that time.
-    private func delayMs(highWatermark: (Int64) -> Offset?) -> Int64? {
-        var (rebuild, logEnd) = (lagging(), Offset(100))
-        return stride(from: Int64(0), to: 60_000, by: 100).first { milliseconds in
-            let now = at(60) + .milliseconds(milliseconds)
-            if let committed = highWatermark(milliseconds) {
-                rebuild.leaderResponded(highWatermark: committed, logEnd: logEnd, now: now)
-                logEnd = committed
-            }
-            return rebuild.admitFetch(from: logEnd, isNeededInISR: false, now: now)
-        }
-    }
-
-    @Test func `a follower keeps fetching committed records while it stays out of the ISR`() {
+    @Test func `a follower that lacks records fetches only below the high watermark`() {
         var rebuild = lagging()
-        #expect(admissions(&rebuild, [(50, 0), (100, 1)]) == [true, false])
-        rebuild.leaderResponded(highWatermark: 120, logEnd: 100, now: at(1))
-        #expect(admissions(&rebuild, [(100, 1), (120, 1)]) == [true, false])
+        #expect([99, 100].map(rebuild.admitsFetch) == [true, false])
+        rebuild.leaderResponded(highWatermark: 120)
+        #expect([100, 120].map(rebuild.admitsFetch) == [true, false])
+        #expect(!LogRebuild().admitsFetch(from: 0))
     }
 
-    @Test func `a follower of an idle leader stays out of the ISR for at most ten seconds`() {
-        #expect(delayMs { _ in 100 } == 10_000)
-    }
-
-    @Test func `the delay ends one second after the leader has committed a new record`() {
-        #expect(delayMs { $0 <= 3_000 ? 100 : 120 } == 4_000)
-    }
-
-    @Test func `the delay ends one second after the leader's last response`() {
-        #expect(delayMs { _ in nil } == 1_000)
-        #expect(delayMs { $0 <= 3_000 ? 100 : nil } == 4_000)
-    }
-
-    @Test func `a follower delays its fetches only once in a leader epoch`() {
-        var rebuild = lagging()
-        #expect(admissions(&rebuild, [(100, 0), (100, 1)]) == [false, true])
-        rebuild.leaderResponded(highWatermark: 100, logEnd: 100, now: at(2))
-        rebuild.leaderResponded(highWatermark: 200, logEnd: 100, now: at(2))
-        #expect(admissions(&rebuild, [(200, 2)]) == [true])
-    }
-
-    @Test func `a follower joins the ISR at once if the ISR needs that follower`() {
-        var rebuild = lagging()
-        let isAdmitted = rebuild.admitFetch(from: 100, isNeededInISR: true, now: at(0))
-        #expect(isAdmitted)
-        #expect(admissions(&rebuild, [(100, 1)]) == [true])
-    }
-
-    @Test func `a follower that may be in the ISR never delays a fetch`() {
-        var rebuild = LogRebuild(isOutsideISR: false)
-        #expect(admissions(&rebuild, [(100, 0)]) == [true])
-        rebuild.leaderResponded(highWatermark: 100, logEnd: 100, now: at(0))
-        #expect(admissions(&rebuild, [(110, 1)]) == [true])
-    }
-
-    @Test func `a follower outside the ISR of a new leader epoch delays its first fetch`() {
-        var rebuild = LogRebuild(isOutsideISR: true)
-        #expect(admissions(&rebuild, [(100, 0)]) == [false])
-        #expect(rebuild.isAttemptDue(logEnd: 100, now: at(0)))
-    }
-
-    @Test func `an obstacle ends the delay, and the next attempt does not delay an ISR member`() {
+    @Test func `a follower that lacks records joins the ISR if an obstacle prevents the rebuild`() {
         var rebuild = lagging()
         rebuild.setObstacle(.noSpace)
-        #expect(admissions(&rebuild, [(100, 0)]) == [true])
-        rebuild.attemptStarted(now: at(1))
-        #expect(rebuild.obstacle == nil)
-        #expect(admissions(&rebuild, [(100, 1)]) == [true])
-    }
-
-    @Test func `a follower that lacks records stays out of the ISR until an obstacle arises`() {
-        var rebuild = lagging()
-        func admits(_ logEnd: Offset) -> Bool {
-            rebuild.admitFetch(
-                from: logEnd, isNeededInISR: true, lacksRecords: true, now: at(3_600))
-        }
-        #expect([admits(99), admits(100)] == [true, false])
-        rebuild.setObstacle(.noSpace)
-        #expect(admits(100))
+        #expect(rebuild.admitsFetch(from: 100))
     }
 
     @Test func `an attempt starts only after the log has caught up`() {
@@ -132,7 +57,7 @@ struct LogRebuildTests {
             #expect(!rebuild.isAttemptDue(logEnd: 100, now: at(seconds - 1)))
             #expect(rebuild.isAttemptDue(logEnd: 100, now: at(seconds)))
         }
-        #expect(admissions(&rebuild, [(100, 0)]) == [true])
+        #expect(rebuild.admitsFetch(from: 100))
     }
 }
 
