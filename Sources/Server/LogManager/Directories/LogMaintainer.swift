@@ -3,8 +3,8 @@ package import Model
 
 /// The periodic maintenance operations on one shard's open logs. All methods are called on that shard's loop.
 package protocol LogMaintainer: AnyObject, SendableMetatype {
-    /// The number of the last checkpoint round that collected the logs' recovery points.
-    var recoveryRound: Int { get set }
+    /// For each directory, the number of the last checkpoint round that collected the logs' recovery points.
+    var recoveryRounds: [DirectoryID: Int] { get set }
     /// Returns the offsets of the given checkpoint kind for every log, by directory.
     func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]]
     /// Reports that the recovery points collected in checkpoint round `round` have been written to the directory's

@@ -22,13 +22,15 @@ package final class LogMaintenanceScheduler {
     private let directories: [LockedLogDirectory]
     private var isStarted = false
     private var isStopped = false
-    private var isRoundRunning = false
-    private var isRoundWanted = false
+    /// The directories that are in a checkpoint round, and the directories that need another round. Each directory has
+    /// its own rounds, so a hung disk does not delay the other directories.
+    private var runningRounds: Set<DirectoryID> = []
+    private var wantedRounds: Set<DirectoryID> = []
     /// The number of times that the scheduler has collected checkpoint offsets from the logs. It serves as the sequence
     /// number of each collection.
     private var collectionCount = 0
     /// For each checkpoint file, the sequence number of the newest completed offset collection.
-    private var newestCollection: [OffsetCheckpoint.Kind: Int] = [:]
+    private var newestCollection: [DirectoryID: [OffsetCheckpoint.Kind: Int]] = [:]
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
@@ -49,7 +51,7 @@ package final class LogMaintenanceScheduler {
     package func start() {
         guard !isStopped else { return }
         isStarted = true
-        if isRoundWanted { requestCheckpoints() }
+        scheduleRounds()
         for open in directories {
             open.handle.journal?.start { [log = node.log, shards] error in
                 open.handle.fail(.file(error), log: log, notifying: shards[0])
@@ -123,7 +125,7 @@ package final class LogMaintenanceScheduler {
 
     /// Writes one kind of offset of all logs to the directories' checkpoint files.
     private func checkpoint(_ kind: OffsetCheckpoint.Kind) {
-        collectOffsets([kind]) { scheduler, gathered in
+        collectOffsets([kind], for: directories) { scheduler, gathered in
             for open in scheduler.directories where !open.handle.isOffline {
                 scheduler.write([kind], gathered, to: open) { _, _ in }
             }
@@ -136,7 +138,7 @@ package final class LogMaintenanceScheduler {
     /// Writes the high watermark checkpoint of each log directory whose previous checkpoint has finished. Checkpoints
     /// delay the syncs of produced records, so they may use at most a fifth of a slow disk's time.
     private func checkpointHighWatermarks() {
-        collectOffsets([.highWatermark]) { scheduler, gathered in
+        collectOffsets([.highWatermark], for: directories) { scheduler, gathered in
             let began = scheduler.loop.now
             for open in scheduler.directories where !open.handle.isOffline {
                 let id = open.handle.id
@@ -155,40 +157,40 @@ package final class LogMaintenanceScheduler {
     /// entries are replaced. The rewrite waits until all logs are open, because the files would otherwise be
     /// incomplete.
     package func requestCheckpoints() {
-        isRoundWanted = true
-        guard isStarted, !isRoundRunning, !isStopped else { return }
-        isRoundRunning = true
-        loop.atEndOfIteration { [weak self] in self?.beginRound() }
+        wantedRounds = Set(directories.map(\.handle.id))
+        scheduleRounds()
     }
 
-    private func beginRound() {
-        isRoundWanted = false
-        let rounds = directories.map { $0.handle.beginCheckpointRound() }
-        collectOffsets(Self.kinds) { scheduler, gathered in
-            var missing = scheduler.directories.count
-            var isAllWritten = true
-            for (open, round) in zip(scheduler.directories, rounds) {
+    private func scheduleRounds() {
+        let ids = wantedRounds.subtracting(runningRounds)
+        guard isStarted, !isStopped, !ids.isEmpty else { return }
+        runningRounds.formUnion(ids)
+        loop.atEndOfIteration { [weak self] in self?.beginRounds(in: ids) }
+    }
+
+    private func beginRounds(in ids: Set<DirectoryID>) {
+        wantedRounds.subtract(ids)
+        let due = directories.filter { ids.contains($0.handle.id) }
+        let rounds = due.map { $0.handle.beginCheckpointRound() }
+        collectOffsets(Self.kinds, for: due) { scheduler, gathered in
+            for (open, round) in zip(due, rounds) {
                 scheduler.write(Self.kinds, gathered, to: open, round: round) {
-                    scheduler, isWritten in
-                    missing -= 1
-                    isAllWritten = isAllWritten && isWritten
-                    if missing == 0 { scheduler.roundEnded(isAllWritten) }
+                    $0.roundEnded(in: open.handle.id, isWritten: $1)
                 }
             }
         }
     }
 
-    /// Ends a round of writing all checkpoint files. If a write was skipped or the disk was full, the round is retried
-    /// after a delay, and the logs that wait for it stay blocked.
-    private func roundEnded(_ isAllWritten: Bool) {
-        isRoundRunning = false
-        guard isAllWritten else {
-            loop.scheduleTimer(at: loop.now + Self.roundRetryBackoff) { [weak self] in
-                self?.requestCheckpoints()
-            }
-            return
+    /// Ends a round of writing all checkpoint files of a directory. If a write was skipped or the disk was full, the
+    /// round is retried after a delay, and the logs that wait for it stay blocked.
+    private func roundEnded(in id: DirectoryID, isWritten: Bool) {
+        runningRounds.remove(id)
+        guard !isWritten else { return scheduleRounds() }
+        wantedRounds.remove(id)
+        loop.scheduleTimer(at: loop.now + Self.roundRetryBackoff) { [weak self] in
+            self?.wantedRounds.insert(id)
+            self?.scheduleRounds()
         }
-        if isRoundWanted { requestCheckpoints() }
     }
 
     private static let roundRetryBackoff = Duration.seconds(1)
@@ -203,23 +205,29 @@ package final class LogMaintenanceScheduler {
         let offsets: CheckpointOffsetCollector.Offsets
     }
 
+    /// Collects the offsets for the checkpoint files of `targets`, and supersedes the earlier collections for these
+    /// files.
     private func collectOffsets(
-        _ kinds: [OffsetCheckpoint.Kind],
+        _ kinds: [OffsetCheckpoint.Kind], for targets: [LockedLogDirectory],
         _ body: @escaping (LogMaintenanceScheduler, CollectedOffsets) -> Void
     ) {
         collectionCount += 1
-        let number = collectionCount
+        let (number, ids) = (collectionCount, targets.map(\.handle.id))
         let collector = CheckpointOffsetCollector(missing: shards.count) {
             [weak self] result in
             guard let self, !self.isStopped else { return }
-            for kind in kinds { newestCollection[kind] = max(newestCollection[kind] ?? 0, number) }
+            for id in ids {
+                newestCollection[id, default: [:]].merge(kinds.map { ($0, number) }) { max($0, $1) }
+            }
             body(self, CollectedOffsets(number: number, offsets: result.offsets))
         }
         let bound = LoopBound(collector, on: loop)
         for shard in shards {
             shard.post { shard in
                 var offsets: CheckpointOffsetCollector.Offsets = [:]
-                if kinds.contains(.recoveryPoint) { shard.recoveryRound = number }
+                for id in ids where kinds.contains(.recoveryPoint) {
+                    shard.recoveryRounds[id] = number
+                }
                 for kind in kinds { offsets[kind] = shard.offsets(kind) }
                 let all = offsets
                 bound.run { $0.add(all, []) }
@@ -247,7 +255,7 @@ package final class LogMaintenanceScheduler {
         let number = gathered.number
         // Offset collections can complete out of order. An older one must not overwrite a newer one, because it could
         // raise a recovery point that a truncation has lowered since.
-        let own = kinds.filter { newestCollection[$0] == number }
+        let own = kinds.filter { newestCollection[id]?[$0] == number }
             .map { (kind: $0, rows: rows($0, of: id, in: gathered.offsets)) }
         // A round that skips a file does not count, because the newer collection may not be written to this directory.
         let isComplete = own.count == kinds.count

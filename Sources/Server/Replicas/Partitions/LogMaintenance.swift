@@ -10,8 +10,7 @@ internal import Telemetry
 package final class LogMaintenance: LogMaintainer {
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
-    /// The number of the last checkpoint round that collected the logs' recovery points.
-    package var recoveryRound = 0
+    package var recoveryRounds: [DirectoryID: Int] = [:]
     private var isApplyingRetention = false
     /// The log directories in which a periodic flush of the logs is running. That flush advances the logs' recovery
     /// points.
@@ -75,7 +74,7 @@ package final class LogMaintenance: LogMaintainer {
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int
     ) {
         // Ignore an outdated round. A later round may write higher recovery points than these.
-        guard round == recoveryRound else { return }
+        guard round == recoveryRounds[directory, default: 0] else { return }
         for partition in replicaManager.partitionsInOrder where partition.directory.id == directory
         {
             guard let point = points[partition.name] else { continue }

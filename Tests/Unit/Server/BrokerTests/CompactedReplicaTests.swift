@@ -134,7 +134,7 @@ struct CompactedReplicaTests {
         let (shard, log) = (replica.shard, replica.partition.log)
         log.recoveryPointWritten(.zero)
         let id = replica.directories[0].id
-        shard.replicaManager.maintenance.recoveryRound = 1
+        shard.replicaManager.maintenance.recoveryRounds[id] = 1
         let points = try #require(shard.replicaManager.maintenance.offsets(.recoveryPoint)[id])
         shard.startCleanerAndScrubber()
         replica.loop.run(.seconds(10))

@@ -72,7 +72,7 @@ struct RecoveryPointTests {
         let (shard, log) = (replica.shard, replica.partition.log)
         let id = replica.directories[0].id
         func gather(_ round: Int) throws -> [TopicPartition: Offset] {
-            shard.replicaManager.maintenance.recoveryRound = round
+            shard.replicaManager.maintenance.recoveryRounds[id] = round
             return try #require(shard.replicaManager.maintenance.offsets(.recoveryPoint)[id])
         }
         let first = try gather(1)
