@@ -110,10 +110,7 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    manifest.edit {
-                        $0.tombstoneRemovalEnd = max(
-                            $0.tombstoneRemovalEnd, group.tombstoneRemovalEnd)
-                    }
+                    manifest.raiseTombstoneRemovalEnd(to: group.tombstoneRemovalEnd)
                     // Record in the log's manifest file that the old segments are about to be replaced. The manifest
                     // lists the batches that the log must contain. Without this update, recovery after a crash would
                     // mistake the replacement for data loss.

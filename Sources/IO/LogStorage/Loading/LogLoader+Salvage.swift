@@ -189,6 +189,7 @@ extension LogLoader {
             read = bytes.upperBound
         }
         try syncing { () throws(FileError) in try target.sync() }
+        for part in parts { local.manifest.raiseTombstoneRemovalEnd(to: part.damage.end.offset) }
         try local.manifest.beginSwap(of: segment.offsets)
         // Remove the offset index, because its byte positions are not valid for the rewritten segment file.
         try log.removeIfPresent(segment.path(.offsetIndex))

@@ -215,7 +215,7 @@ extension PartitionLog {
     func prepareCopiedGap(endingAt end: Offset, sourceRemovalEnd: Offset?) throws(LogError) {
         let removalEnd = sourceRemovalEnd ?? end
         let isRaised = removalEnd > max(logEndOffset, tombstoneRemovalEnd)
-        if isRaised { local.manifest.edit { $0.tombstoneRemovalEnd = removalEnd } }
+        if isRaised { local.manifest.raiseTombstoneRemovalEnd(to: removalEnd) }
         try permitGap(beforeBatchEndingAt: end)
         // A batch with a gap inside can survive a power loss without the next flush. A known value rarely changes, so
         // it is synced at once. An unknown value would need a sync for every append.

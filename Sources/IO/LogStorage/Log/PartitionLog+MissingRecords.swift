@@ -160,6 +160,7 @@ extension PartitionLog {
             try task.acceptLoss(
                 stillOpen: try readSnapshot(placeholder.nextOffset, now)?.open ?? [],
                 timestamp: max(previous?.maxTimestamp ?? .none, Timestamp(0)))
+            local.manifest.raiseTombstoneRemovalEnd(to: placeholder.nextOffset)
             let job = try beginJob(task)
             defer { cleaning = nil }
             guard case .ready(let group, _) = try job.step() else {

@@ -215,6 +215,11 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest.head) }
     }
 
+    /// Raises the tombstone removal end in memory. The change must be durable before the records are removed.
+    func raiseTombstoneRemovalEnd(to end: Offset) {
+        edit { $0.tombstoneRemovalEnd = max($0.tombstoneRemovalEnd, end) }
+    }
+
     /// Edits the in-memory copy of the log's manifest, which lists the record batches that the log must contain. The
     /// next call of `store` writes the change to the manifest file.
     func editSpans(_ change: (inout LogManifest) -> Void) {

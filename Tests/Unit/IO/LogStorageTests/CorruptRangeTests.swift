@@ -163,6 +163,7 @@ struct CorruptRangeTests {
         if !test.log.health.isWhole { try restart(&test, acceptsLoss: true) }
         #expect(
             try test.log.health.isWhole && aborted(test) == [1...3] && test.readAll().count == 7)
+        #expect(test.log.tombstoneRemovalEnd >= 4)
     }
 
     @Test func `a loss is reported after every restart until the replica has caught up`() throws {

@@ -239,7 +239,9 @@ struct MissingRecordsTests {
         {
             var test = try written()
             try restart(&test) { try $0.remove(path(base)) }
+            let lostEnd = test.log.health.missingRanges.last?.offsets.upperBound
             try test.log.acceptMissingRecords(now: 2000)
+            #expect(test.log.tombstoneRemovalEnd == lostEnd)
             try restart(&test)
             try expectIntact(test, like: test)
             #expect(try aborted(test) == expected)
