@@ -242,7 +242,7 @@ extension Partition {
         result.readableEnd = readableEnd(for: reader)
         result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
         if reader.isFollower || target.logCopy != nil, settings.cleaning != nil {
-            result.tombstoneRemoval = TombstoneRemovalField(end: log.tombstoneRemovalEnd)
+            result.tombstoneRemoval = removalEndForFollowers.map(TombstoneRemovalField.init(end:))
         }
         return result
     }

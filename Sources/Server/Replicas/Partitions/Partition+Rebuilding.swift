@@ -128,6 +128,10 @@ extension Partition {
         leader?.isAwaitingCopy(deleteRetention: deleteRetention, now: context.loop.now) == true
     }
 
+    /// The tombstone removal end that followers receive, or nil for a mirrored log. Each offset gap from the source
+    /// raises the value of a mirrored log, and a follower syncs its manifest for each new value that it receives.
+    var removalEndForFollowers: Offset? { isMirrored ? nil : log.tombstoneRemovalEnd }
+
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
 
     /// Handles a fetch from a follower that is rebuilding its log as a new copy of this leader's log. The method

@@ -3,7 +3,7 @@ internal import Model
 internal import Wire
 
 /// A tagged field with the leader's tombstone removal end (int64). The response to a follower's Fetch request has
-/// the field in each compacted partition. Apache Kafka ignores the field.
+/// the field in each compacted partition that is not mirrored. Apache Kafka ignores the field.
 struct TombstoneRemovalField: Sendable {
     static let tag: UInt32 = 0x4d58
     private static let size = 8

@@ -70,6 +70,15 @@ struct FutureReplicaTests {
         #expect(partition.rebuilder?.admitFetch() != false, "The follower joins the ISR at once.")
     }
 
+    @Test func `a mirrored log passes no tombstone removal end to its followers`() throws {
+        let partition = try VirtualReplica(3, compacted).partition
+        #expect(partition.removalEndForFollowers == 0)
+        var topic = MirroredTopicState()
+        (topic.phaseCode, topic.partitions) = (MirrorPhase.mirroring.rawValue, [.init()])
+        partition.mirror = PartitionMirrorState(topic, partition: 0)
+        #expect(partition.removalEndForFollowers == nil)
+    }
+
     @Test func `a move keeps the tombstone removal end`() throws {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
