@@ -1,5 +1,6 @@
 import Bytes
 import ClientRuntime
+import Metadata
 import Model
 import Records
 import Testing

@@ -1,5 +1,3 @@
-internal import Metadata
-
 /// The mapping between `metadata.version` levels and release names such as `4.3-IV0`.
 package enum MetadataVersionName {
     /// The release name of each level. Level 7 is the lowest that Kafka 4 supports.
