@@ -74,11 +74,16 @@ extension GroupRecord {
     }
 
     /// Encodes the key and value as they are stored in the log.
-    public func framed() throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
+    ///
+    /// - Parameter isFlexible: False to write committed offsets in version 3, which Kafka reads without KIP-915.
+    public func framed(
+        isFlexible: Bool = true
+    ) throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         switch self {
         case .offset(let key, let value):
             // Only version 1 has a per-offset expiry timestamp. Version 4 adds the topic ID.
-            let version: Int16 = value.map { $0.expireTimestamp >= 0 ? 1 : 4 } ?? 4
+            let hasExpiry = (value?.expireTimestamp ?? -1) >= 0
+            let version: Int16 = hasExpiry ? 1 : isFlexible ? 4 : 3
             return try (
                 CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, version)
             )

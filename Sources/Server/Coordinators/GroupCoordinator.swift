@@ -229,7 +229,10 @@ package final class GroupCoordinator: Coordinator {
     private func append(
         _ records: [GroupRecord], by producer: TransactionalOffsetProducer?
     ) -> Result<Offset, CoordinatorError> {
-        log.append(records, by: producer) { (record) throws(EncodeError) in try record.framed() }
+        let isFlexible = context.image.metadataVersion.hasExtensibleCoordinatorRecords
+        return log.append(records, by: producer) { (record) throws(EncodeError) in
+            try record.framed(isFlexible: isFlexible)
+        }
     }
 
     /// Applies an appended transaction marker. Reads of the affected groups wait until the marker is committed.

@@ -65,7 +65,10 @@ extension GroupCoordinatorShard {
         ofDeletedTopicsIn image: MetadataImage, deleted: [Identifier: TopicID],
         _ context: inout GroupEventContext
     ) {
-        guard image.hasDeletedTopics else { return }
+        // A retained offset has a record type of its own, on which an older Kafka release would fail after a rollback.
+        guard image.hasDeletedTopics, image.metadataVersion.hasExtensibleCoordinatorRecords else {
+            return
+        }
         func retainedTopic(of offset: CommittedOffset, in name: Identifier) -> TopicID? {
             guard let id = offset.topicID == .zero ? deleted[name] : offset.topicID,
                 image.topic(id) == nil

@@ -54,6 +54,9 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
     /// cannot be downgraded to it from 4.4-IV1 or later (docs/design/quorum.md).
     public static let defaultForNewCluster = MetadataVersion(30)
 
+    /// Whether every Kafka release that runs at this level reads flexible coordinator records and skips unknown record
+    /// types (from 3.5-IV0, KIP-915). Kafka 3.3 and 3.4.0 lose the groups of a partition that has such a record.
+    public var hasExtensibleCoordinatorRecords: Bool { level >= 9 }
     /// Whether SCRAM credentials are supported (from 3.5-IV2, KIP-900).
     public var hasScramCredentials: Bool { level >= 11 }
     /// Whether an ISR shrink increments the leader epoch. From 3.6-IV0, only leader or replica list changes do.

@@ -10,8 +10,13 @@ struct RetainedOffsetTests {
     private let id = TopicID(UUID(high: 7, low: 7))
 
     /// Returns an image in which the topic `t` is deleted. If `phase` is given, the topic is undeleted as `u`.
-    private func image(_ phase: RestorePhase? = nil) throws -> MetadataImage {
+    private func image(
+        _ phase: RestorePhase? = nil, at version: MetadataVersion = .newest
+    ) throws -> MetadataImage {
         var image = MetadataImage()
+        try image.apply(
+            .featureLevel(
+                FeatureLevelRecord(name: FeatureName.metadataVersion, featureLevel: version.level)))
         func set(_ key: String, _ value: String, in resource: ConfigResource) throws {
             var record = ConfigRecord()
             record.resourceType = resource.kind.rawValue
@@ -61,6 +66,13 @@ struct RetainedOffsetTests {
         apply(try image(.restored), to: fixture)
         let restored = fixture.failOver().shard.offset(of: "g", "u", nil, 0)
         #expect(restored?.offset == Offset(5) && restored?.metadata == "m")
+        #expect(fixture.shard.retainedOffsets.isEmpty)
+    }
+
+    @Test func `no offset is retained while the cluster can be rolled back to Kafka 3.4`() throws {
+        let fixture = GroupCoordinatorFixture()
+        _ = fixture.commit(key: PartitionKey(id, 0))
+        apply(try image(at: MetadataVersion(8)), to: fixture)
         #expect(fixture.shard.retainedOffsets.isEmpty)
     }
 
