@@ -28,6 +28,7 @@ package final class MetadataPublisher {
     /// broker is fenced.
     private var unfencedSince: Offset?
     private var isArmed = false
+    private var hasReportedOutdatedMetadata = false
     /// Determines when the publisher may send its first metadata image to the shards.
     private var publishingState: PublishingState
     private enum PublishingState {
@@ -216,6 +217,7 @@ package final class MetadataPublisher {
         guard !dynamicConfigs.isHolding else { return }
         let (image, delta) = replay.takeUpdate()
         publishDeletionHold(of: image)
+        reportOutdatedMetadata(in: image)
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)
         let isUnfenced = image.broker(node.configuration.nodeID)?.isFenced == false
@@ -233,6 +235,13 @@ package final class MetadataPublisher {
             logComparisonMayHaveStarted?()
         }
         published?(delta)
+    }
+
+    private func reportOutdatedMetadata(in image: MetadataImage) {
+        guard !hasReportedOutdatedMetadata, hasReplayedStoredLog, !image.finalizedFeatures.isEmpty
+        else { return }
+        hasReportedOutdatedMetadata = true
+        OutdatedMetadataReport(image: image).write(to: node.log)
     }
 
     /// Suspends or resumes the deletion of records on this broker, as `image` requires, and logs any change. Deletion

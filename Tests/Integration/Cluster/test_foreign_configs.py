@@ -1,6 +1,7 @@
 """Tests a node whose metadata log has configs that only Kafka's controller would write."""
 
 import glob
+import re
 
 from support.clients.raw_client import RawClient, batch, compact_string, record, until
 from support.cluster import run
@@ -60,10 +61,20 @@ class ForeignConfigs(NodeCase):
             config(GROUP, "g", "future.setting", "1"),
             config(GROUP, "g", "share.renew.acknowledge.enable", " FALSE "),
             config(BROKER, "", "log.retention.ms", "soon"),
+            config(BROKER, "", "log.message.timestamp.difference.max.ms", "5"),
             config(BROKER, "1", "listeners", "nonsense"),
             config(BROKER, "1", "listener.name.plaintext.max.connections", "${vault:a:b}"),
         )
         self.produce()
+        self.assertEqual(
+            re.findall(r"storedConfigIgnored config=(\S+)", self.node.tail(1000)),
+            [
+                "internal.segment.bytes",
+                "message.format.version",
+                "segment.bytes",
+                "log.message.timestamp.difference.max.ms",
+            ],
+        )
         self.assertEqual(len(glob.glob(f"{self.data}/t-0/*.log")), 1)
         self.assertEqual(self.alter(TOPIC, "t", {"retention.ms": "1000000"}), 0)
         self.assertEqual(self.alter(GROUP, "g", {"share.isolation.level": "read_committed"}), 0)

@@ -8,12 +8,31 @@ extension SettingTables {
         "delegation.token.master.key": "use delegation.token.secret.key",
         "host.name": "use listeners",
         "inter.broker.protocol.version": "use feature levels instead",
+        "log.message.downconversion.enable": "clients must support record format v2",
         "log.message.format.version": "only record format v2 is written",
         "log.message.timestamp.difference.max.ms":
             "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
         "port": "use listeners",
         "reserved.broker.max.id": "set node.id",
     ]
+
+    /// The topic configs that no longer exist in Kafka 4, each with a hint about its replacement.
+    private static let removedTopicSettings: [String: String] = [
+        "message.downconversion.enable": "clients must support record format v2",
+        "message.format.version": "only record format v2 is written",
+        "message.timestamp.difference.max.ms":
+            "use message.timestamp.before.max.ms and message.timestamp.after.max.ms",
+    ]
+
+    /// Returns a hint about the replacement of a broker setting that Kafka 4 has removed, or nil for any other name.
+    public static func removalHint(ofBrokerSetting name: String) -> String? {
+        removedSettings[name].map { "removed in Kafka 4, \($0)" }
+    }
+
+    /// Returns a hint about the replacement of a topic config that Kafka 4 has removed, or nil for any other name.
+    static func removalHint(ofTopicSetting name: String) -> String? {
+        removedTopicSettings[name].map { "removed in Kafka 4, \($0)" }
+    }
 
     /// The classification of a name in `server.properties`.
     public enum NameClassification: Sendable {
@@ -35,9 +54,7 @@ extension SettingTables {
         if name.hasPrefix("zookeeper.") {
             return .unknown(hint: "ZooKeeper is no longer used")
         }
-        if let advice = removedSettings[name] {
-            return .unknown(hint: "removed in Kafka 4, \(advice)")
-        }
+        if let hint = removalHint(ofBrokerSetting: name) { return .unknown(hint: hint) }
         return .unknown(hint: broker.nearestName(to: name).map { "did you mean \($0)?" })
     }
 

@@ -22,6 +22,8 @@ struct QuorumOutage {
     var responding: Set<BrokerID> = []
     /// The voters that have fetched with an empty log during the outage, although this node has a log.
     var wipedVoters: Set<BrokerID> = []
+    /// The address of a controller that has supported no usable version of a Raft request since the last report.
+    var outdatedController: String?
     private var logged: [String] = []
 
     init(since: Instant) { self.since = since }
@@ -31,6 +33,16 @@ struct QuorumOutage {
         guard !logged.contains(transition) else { return false }
         logged.append(transition)
         return true
+    }
+
+    /// The diagnosis for `outdatedController`, or nil if there is no such controller.
+    var versionDiagnosis: Diagnosis? {
+        outdatedController.map {
+            (
+                "Controller \($0) runs Kafka 3, and Martlet cannot join a quorum of Kafka 3.",
+                Remedy.forKafka3Cluster
+            )
+        }
     }
 
     /// Returns the likely cause of the outage and what an operator should do.

@@ -93,6 +93,9 @@ extension RaftDriver {
             else {
                 if case .failure(.wrongPeer(.cluster)) = result {
                     self.trackClusterID(of: destination, .inconsistentClusterId)
+                } else if case .failure(.unsupportedVersion) = result {
+                    let connection = destination.connection
+                    self.outage?.outdatedController = "\(connection.host):\(connection.port)"
                 }
                 self.handle { raft, now, effects in raft.requestFailed(id, now: now, &effects) }
                 return

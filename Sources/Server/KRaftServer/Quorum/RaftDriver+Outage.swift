@@ -70,7 +70,7 @@ extension RaftDriver {
         guard let current = outage, !isStopped else { return }
         let diagnosis: QuorumOutage.Diagnosis =
             clusterIDMismatch.map { (cause: $0, remedies: Remedy.forClusterIDMismatch) }
-            ?? missingLogDiagnosis
+            ?? current.versionDiagnosis ?? missingLogDiagnosis
             ?? current.diagnosis(
                 voters: raft.voters.voters.map(\.key.id), own: raft.configuration.id)
         node.log.warn(
@@ -83,6 +83,7 @@ extension RaftDriver {
         node.health.isQuorumUnavailable = !node.configuration.isBroker
         outage?.isReported = true
         outage?.responding = []
+        outage?.outdatedController = nil
         scheduleOutageReport(after: QuorumOutage.reportInterval)
     }
 }

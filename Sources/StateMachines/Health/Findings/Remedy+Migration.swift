@@ -21,7 +21,24 @@ extension Remedy {
     package static let useNewerRelease = keepingData(
         "use a newer release of Martlet, because Kafka cannot lower metadata.version")
 
-    package static let upgradeToKafka4 = keepingData("upgrade the cluster to Kafka 4 first")
+    /// The ways to migrate a cluster of Kafka 3 that has several nodes.
+    package static let forKafka3Cluster = [
+        keepingData(
+            "run martlet migrate check on every node with only --config, stop Kafka on all nodes, and then "
+                + "start Martlet on all nodes"),
+        keepingData(
+            "if the cluster must stay available, upgrade it to Kafka 4 first, and then replace one node at a time"
+        ),
+    ]
+
+    package static func upgradeFeatures(to release: String) -> Remedy {
+        keepingData(
+            "when you no longer need a rollback to an older Kafka release, raise the feature levels",
+            run: "martlet features upgrade --release-version \(release)")
+    }
+
+    package static let replaceIgnoredConfig = keepingData(
+        "if you depend on this config, set its replacement or a valid value with martlet configs")
 
     package static let avoidDowntime = keepingData(
         "use three controllers and more replicas than min.insync.replicas, or plan a maintenance window"
@@ -123,6 +140,10 @@ extension Remedy {
 
     package static let checkEveryNode = keepingData(
         "run this check with --config server.properties on every node")
+
+    package static let checkRunningCluster = keepingData(
+        "to replace one node at a time, run this check with --bootstrap-server; with Kafka 3, stop all nodes "
+            + "before you start Martlet")
 
     package static let checkTieredStorageOnBrokers = keepingData(
         "run the check with --config on each broker, and martlet verify with --config once")

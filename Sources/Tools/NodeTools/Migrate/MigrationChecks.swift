@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Configuration
 internal import Diagnostics
 internal import Metadata
 internal import Model
@@ -9,6 +10,12 @@ internal import ToolKit
 enum MigrationChecks {
     /// Kafka 4.0-IV0. A broker that does not support this level is older than Kafka 4.
     private static let firstLevelOfKafka4: Int16 = 22
+
+    /// The defaults of the topic configs that Kafka 4 has removed, or for which Kafka 3 accepts more values.
+    static let kafka3TopicDefaults = [
+        "message.downconversion.enable": "true",
+        "message.timestamp.difference.max.ms": "\(Int64.max)", "segment.bytes": "1073741824",
+    ]
 
     /// The changes that every migrated cluster sees.
     static let generalNotes = [
@@ -67,13 +74,14 @@ enum MigrationChecks {
             guard case .kafka(let level?) = $0.implementation else { return false }
             return level < firstLevelOfKafka4
         }
-        if !old.isEmpty {
+        if !old.isEmpty, status.nodes.count > 1 {
             findings.append(
                 HealthFinding(
-                    .warning, "kafka-version", "Replacing nodes older than Kafka 4 is not tested.",
+                    .error, "kafka-version",
+                    "The nodes cannot be replaced one at a time, because Martlet cannot join a quorum of Kafka 3.",
                     evidence: abbreviatedList(
                         old.map { "node \($0.id.rawValue): \($0.implementation.title)" }),
-                    remedy: .upgradeToKafka4))
+                    remedies: Remedy.forKafka3Cluster))
         }
         func evidence(permanent: Bool) -> String? {
             let reasons = status.nodes.flatMap { node in
@@ -98,6 +106,19 @@ enum MigrationChecks {
                     remedy: .migrateWhenHealthy))
         }
         return findings
+    }
+
+    /// Reports the topic configs that have an effect in Kafka 3 and that Martlet ignores.
+    ///
+    /// - Parameter values: For each topic, the effective values of the configs in `kafka3TopicDefaults`.
+    static func topicConfigs(_ values: [Identifier: [String: String]]) -> [HealthFinding] {
+        let changed = values.mapValues { $0.filter { kafka3TopicDefaults[$0.key] != $0.value } }
+        return IgnoredTopicConfig.all(in: changed.map { ($0.key.text, $0.value) }).map { config in
+            HealthFinding(
+                .warning, "ignored-setting", "Martlet ignores the topic config \(config.name).",
+                evidence: "\(abbreviatedList(config.topics)): \(config.cause)",
+                remedy: .replaceIgnoredConfig)
+        }
     }
 
     /// Reports partitions that start with a message format from before Kafka 0.11, and those that could not be read.

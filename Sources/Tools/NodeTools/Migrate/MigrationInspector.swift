@@ -11,6 +11,8 @@ struct MigrationInspector: Sendable {
 
     /// The number of partitions between two progress lines.
     private static let partitionsPerStep = 2_000
+    /// The number of topics in one DescribeConfigs request.
+    private static let topicsPerRequest = 500
     private static let explicitSources: Set<ConfigSource> = [
         .staticBroker, .dynamicBroker, .dynamicDefaultBroker,
     ]
@@ -30,6 +32,7 @@ struct MigrationInspector: Sendable {
         var findings = MigrationChecks.features(versions.finalizedFeatures)
         findings += MigrationChecks.nodes(status)
         findings += await settings(of: brokers.map(\.id))
+        findings += await topicConfigs(snapshot.topics.map(\.description.name))
         findings += await messageFormats(snapshot)
         let examined = [
             ("nodes", status.nodes.count), ("topics", snapshot.topics.count),
@@ -68,6 +71,24 @@ struct MigrationInspector: Sendable {
                         "broker\(brokers.count == 1 ? "" : "s") \(abbreviatedList(brokers.map(\.rawValue)))"
                 )
             }
+    }
+
+    private func topicConfigs(_ topics: [Identifier]) async -> [HealthFinding] {
+        let names = MigrationChecks.kafka3TopicDefaults.keys.sorted()
+        var values: [Identifier: [String: String]] = [:]
+        for start in stride(from: 0, to: topics.count, by: Self.topicsPerRequest) {
+            let some = Array(topics[start...].prefix(Self.topicsPerRequest))
+            do {
+                values.merge(try await admin.topicConfigs(names, of: some)) { $1 }
+            } catch {
+                return [
+                    MigrationChecks.notChecked(
+                        "configuration of the topics", error,
+                        permission: "DescribeConfigs on the topics")
+                ]
+            }
+        }
+        return MigrationChecks.topicConfigs(values)
     }
 
     private func messageFormats(_ snapshot: ClusterSnapshot) async -> [HealthFinding] {

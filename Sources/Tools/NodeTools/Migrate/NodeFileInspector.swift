@@ -49,6 +49,15 @@ struct NodeFileInspector: Sendable {
         let directories = inspector.checkDirectories(of: node)
         findings += directories.findings + inspector.checkCertificates(of: node)
         findings += node.directories.compactMap(writePermission)
+        if clusterID == nil,
+            NodeInspector.controllers(of: node).contains(where: { $0.id != node.nodeID })
+        {
+            findings.append(
+                HealthFinding(
+                    .note, "not-checked", "The releases of the other nodes were not checked.",
+                    evidence: "Martlet cannot join a quorum of Kafka 3",
+                    remedy: .checkRunningCluster))
+        }
         if let clusterID, let found = directories.clusterID, found != clusterID {
             findings.append(
                 HealthFinding(

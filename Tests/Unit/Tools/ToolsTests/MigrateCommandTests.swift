@@ -65,6 +65,20 @@ struct MigrationChecksTests {
         #expect(summary(findings) == "error feature-level, error metadata-version")
     }
 
+    @Test func `a topic config of Kafka 3 is reported if Martlet ignores its effective value`() {
+        let findings = MigrationChecks.topicConfigs([
+            "default": MigrationChecks.kafka3TopicDefaults, "large": ["segment.bytes": "2000000"],
+            "small": ["segment.bytes": "1024"],
+            "strict": ["message.timestamp.difference.max.ms": "5"],
+        ])
+        #expect(
+            findings.map(\.problem) == [
+                "Martlet ignores the topic config message.timestamp.difference.max.ms.",
+                "Martlet ignores the topic config segment.bytes.",
+            ])
+        #expect(findings.map { $0.evidence.prefix { $0 != ":" } } == ["strict", "small"])
+    }
+
     @Test func `a broker without a metadata version is in ZooKeeper mode`() {
         let versions = NodeApiVersions(
             entries: [], supportedFeatures: [:], finalizedFeatures: [:], finalizedEpoch: -1)
