@@ -155,6 +155,7 @@ public final class BrokerServer: Sendable {
         self.metricsListener = metricsListener
         self.dedicatedMetricsListener = dedicatedMetricsListener
         controlPlane.publisher.dynamicConfigs.listeners = socketServer
+        controlPlane.publisher.reachedKafka37 = { checked.revealIDs(node) }
         (cluster, quorum) = (
             LoopBound(controlPlane, on: controlPlane.loop), controlPlane.quorumAccess
         )

@@ -1,5 +1,7 @@
 public import Configuration
+internal import Health
 internal import KRaftServer
+internal import LogManager
 internal import LogStorage
 internal import Model
 public import Ports
@@ -9,8 +11,9 @@ public import ServerCore
 /// cluster (docs/design/storage.md). The check runs before `BrokerServer.start` and writes nothing, not even a lock
 /// file, so the previous software can still use the directories after a rejection.
 ///
-/// The check rejects only what it identifies as unsupported. It leaves unreadable and corrupt files to the normal
-/// startup, which can repair them or take a directory offline.
+/// `martlet migrate check` runs the same check. It covers the identity of the directories, unsupported contents, and
+/// corruption of Kafka's metadata files. It leaves other unreadable and corrupt files to the normal startup, which can
+/// repair them or take a directory offline.
 public struct CompatibilityCheck: Sendable {
     /// How long a node waits for a controller's feature levels if the controllers neither respond nor refuse the
     /// connection. A first start on Kafka's directories waits longer.
@@ -50,6 +53,8 @@ public struct CompatibilityCheck: Sendable {
     /// - Throws: An error that names the unsupported content and the remedy.
     public func checkDirectories() throws(StartError) {
         try checkKRaftMode()
+        var validator = LogDirectoryValidator(configuration, fileSystem, directoryFailed: skipped)
+        do { try validator.validate() } catch { throw Self.rejection(error.description) }
         try checkMetadata()
         guard configuration.isBroker else { return }
         for path in kafkaDirectories {
@@ -94,6 +99,12 @@ public struct CompatibilityCheck: Sendable {
             return skipped(path, error.description)
         }
         if let found { throw Self.rejection(Self.message(for: found, in: path)) }
+        do throws(MetadataStoreError) {
+            try MetadataStore.checkKafkaFiles(of: configuration, on: fileSystem)
+        } catch {
+            if case .log(.file) = error { return skipped(path, error.description) }
+            throw Self.rejection(error.description)
+        }
     }
 
     private static func message(for found: MetadataIncompatibility, in path: String) -> String {
@@ -117,7 +128,7 @@ public struct CompatibilityCheck: Sendable {
     }
 
     private static func rejection(_ problem: String) -> StartError {
-        StartError("\(problem) No file was changed.")
+        StartError("\(problem)\(problem.hasSuffix(".") ? " " : "\n")No file was changed.")
     }
 
     // MARK: Cluster
@@ -130,8 +141,9 @@ public struct CompatibilityCheck: Sendable {
             + configuration.bootstrapServers
     }
 
-    /// Compares the finalized feature levels of the running cluster with the supported ones. If no controller reports
-    /// its levels in time, the check passes, because all nodes of the cluster may be starting.
+    /// Checks that this node can join the running cluster: its controllers must not run Kafka 3, and its finalized
+    /// feature levels must be supported. If no controller responds in time, the check passes, because all nodes of the
+    /// cluster may be starting.
     ///
     /// - Parameter completion: Called once, on `loop`, with the reason to reject the start or nil.
     /// - Throws: An error if the TLS settings are invalid.
@@ -146,13 +158,20 @@ public struct CompatibilityCheck: Sendable {
             ClusterFeatureProbe.run(
                 controllers, tls: tls, timeout: timeout, on: loop, transport: transport
             ) { report in
-                guard let report,
-                    let problem = MetadataVersionCheck.unsupportedFeature(among: report.levels)
-                else { return completion(nil) }
-                completion(
-                    Self.rejection(
-                        "The cluster of controller \(report.controller) runs a newer version: "
-                            + "\(problem). Start this node with that version, or upgrade Martlet."))
+                completion(report.flatMap(Self.problem).map(Self.rejection))
+            }
+        }
+    }
+
+    private static func problem(in report: ClusterFeatureProbe.Report) -> String? {
+        switch report {
+        case .kafka3(let controller):
+            "Controller \(controller) runs Kafka 3, and Martlet cannot join a quorum of Kafka 3. "
+                + "To migrate, \(Remedy.forKafka3Cluster.text)."
+        case .levels(let levels, let controller):
+            MetadataVersionCheck.unsupportedFeature(among: levels).map { problem in
+                "The cluster of controller \(controller) runs a newer version: \(problem). "
+                    + "Start this node with that version, or upgrade Martlet."
             }
         }
     }

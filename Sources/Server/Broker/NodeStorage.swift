@@ -96,6 +96,11 @@ final class NodeStorage {
                 log.warn("diskReserveFailed", ["directory": handle.path, "cause": error])
             }
         }
+        for directory in checked.directories {
+            try directory.storeID(
+                isOnlyDirectory: configuration.directories.count == 1,
+                now: world.dataLoops[0].wallTime)
+        }
         do throws(MetadataStoreError) {
             let metadata = try MetadataStore.open(
                 in: metadataDirectory.directory.path, configuration, on: world.fileSystem,

@@ -44,6 +44,8 @@ package final class MetadataPublisher {
     var logComparisonMayHaveStarted: (() -> Void)?
     /// Called after a metadata update has been posted to the shards.
     var published: ((MetadataDelta) -> Void)?
+    /// Called once, when `metadata.version` rules out a rollback to Kafka 3.6 or earlier.
+    package var reachedKafka37: (() -> Void)?
     var restorePlanCheck = RestorePlanCheck(bootstrap: [])
     /// Called with the reason if the node must stop instead of applying the metadata.
     var failed: ((String) -> Void)?
@@ -218,6 +220,7 @@ package final class MetadataPublisher {
         let (image, delta) = replay.takeUpdate()
         publishDeletionHold(of: image)
         reportOutdatedMetadata(in: image)
+        if image.metadataVersion.hasControllerRegistrations { reachedKafka37.take()?() }
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)
         let isUnfenced = image.broker(node.configuration.nodeID)?.isFenced == false

@@ -30,7 +30,7 @@ struct RestorePlanCheck {
         else { return nil }
         return
             "This node was restored as \(ownPlan), but the cluster was restored as \(plan). Their logs do not "
-            + "match. Empty the directories of this node, and restore it with the --time, --brokers and "
-            + "--replication-factor of the cluster."
+            + "match. Empty the directories of this node, which discards their data, and restore it with the "
+            + "--time, --brokers and --replication-factor of the cluster."
     }
 }

@@ -129,6 +129,30 @@ class Container(unittest.TestCase):
             self.assertIn("cluster.id=abcdefghijklmnopqrstuv", file.read())
         self.stop(second)
 
+    def test_a_volume_in_which_kafka_3_6_has_normalized_the_cluster_id_is_used(self):
+        given, stored = "abcdefghijklmnopqrstuv", "abcdefghijklmnopqrstug"
+        self.stop(self.start(self.environment(CLUSTER_ID=stored)))
+        with open(os.path.join(self.directory, "data", "meta.properties"), "w") as file:
+            file.write(f"version=1\nnode.id=1\ncluster.id={stored}\n")
+        self.stop(self.start(self.environment(CLUSTER_ID=given)))
+        with open(os.path.join(self.directory, "data", "meta.properties")) as file:
+            self.assertRegex(file.read(), r"(?m)^directory.id=")
+        # The second directory is new, and must get the stored ID.
+        directories = ",".join(os.path.join(self.directory, name) for name in ("data", "added"))
+        self.start(self.environment(CLUSTER_ID=given, KAFKA_LOG_DIRS=directories))
+        self.assertIn(stored, run("cluster", "cluster-id", *self.servers()).stdout)
+
+    def test_meta_properties_version_0_is_rejected_unless_the_broker_has_migrated(self):
+        data = os.path.join(self.directory, "data")
+        self.stop(self.start(self.environment(CLUSTER_ID="migrated")))
+        with open(os.path.join(data, "meta.properties"), "w") as file:
+            file.write("version=0\nbroker.id=1\ncluster.id=migrated\n")
+        self.stop(self.start(self.environment()))
+        shutil.rmtree(os.path.join(data, "__cluster_metadata-0"))
+        command = [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted]
+        refused = subprocess.run(command, env=self.environment(), capture_output=True, text=True, timeout=60)
+        self.assertRegex(refused.stderr, "in ZooKeeper.*would abandon this data")
+
     def test_environment_variables_override_a_mounted_config_file(self):
         environment = self.environment()
         with open(os.path.join(self.mounted, "server.properties"), "w") as file:

@@ -104,6 +104,12 @@ class UnsupportedDirectories(NodeCase):
                 append(self.metadata_log, one, attributes=attributes, tail=b"torn")
                 self.assert_rejected(self.data, *words)
 
+    def test_metadata_of_a_cluster_that_has_never_stored_a_metadata_version_is_rejected(self):
+        os.remove(f"{self.data}/bootstrap.checkpoint")
+        with open(self.metadata_log, "wb") as file:
+            file.write(batch(metadata_record(TOPIC, compact_string("t") + TOPIC_ID), 1))
+        self.assert_rejected("older than 3.3-IV3")
+
     def test_newer_metadata_version_in_a_snapshot_is_rejected(self):
         with open(f"{self.data}/__cluster_metadata-0/{1000:020}-{1:010}.checkpoint", "wb") as file:
             file.write(batch(feature("metadata.version", 34), 1))

@@ -275,7 +275,9 @@ public final class LogDirectory: Sendable {
                 contents.futures.append(
                     (try FutureLogName.read(in: full, on: fileSystem) ?? partition, full))
             case .stray, .other:
-                guard ![LogDirectoryName.setAsideStore, KafkaGuard.name].contains(entry.name) else {
+                guard !LogDirectoryName.setAsideStores.contains(entry.name),
+                    entry.name != KafkaGuard.name
+                else {
                     continue
                 }
                 contents.ignored.append(full)
@@ -328,6 +330,25 @@ public final class LogDirectory: Sendable {
             throw FileError(
                 .notFound, operation: "stat", path: mark,
                 reason: "the directory was removed, or its disk was unmounted")
+        }
+    }
+
+    /// Stores the directory ID in the `meta.properties` of Kafka 3.6 or earlier, as Kafka 3.7 and later do (KIP-858).
+    ///
+    /// - Parameter isHidden: The value for `MetaProperties.isDirectoryIDHidden`.
+    public func storeID(_ id: DirectoryID, isHidden: Bool, now: Timestamp) throws(LogError) {
+        guard var properties = try MetaProperties.read(in: path, on: fileSystem) else {
+            return try onDisk { () throws(FileError) in try checkPresent() }
+        }
+        (properties.directoryID, properties.isDirectoryIDHidden) = (id, isHidden)
+        try onDisk { () throws(FileError) in
+            // Create the set-aside store now, under the name that the older releases can parse.
+            if !fileSystem.exists(SetAsideStore(in: path, on: fileSystem).path) {
+                try fileSystem.createDirectory(
+                    PathName.join(path, LogDirectoryName.legacySetAsideStore), withParents: false)
+                try fileSystem.syncDirectory(path)
+            }
+            try properties.write(in: path, on: fileSystem, now: now)
         }
     }
 

@@ -20,12 +20,18 @@ public enum LogDirectoryName: Hashable, Sendable {
     static let straySuffix = "-stray"
     /// The name of the directory of `SetAsideStore`.
     static let setAsideStore = "__cluster_metadata-1.set-aside-stray"
+    /// The name of that directory in a log directory of Kafka 3.6 or earlier. Releases before 3.6.1 cannot parse the
+    /// suffix `-stray`.
+    static let legacySetAsideStore = "__cluster_metadata-1.set-aside-future"
+    package static let setAsideStores = [setAsideStore, legacySetAsideStore]
     /// The maximum length of a file name.
     static let lengthMax = 255
 
     public init(_ name: String) {
         if name == TopicPartition.metadata.description {
             self = .metadata
+        } else if name == Self.legacySetAsideStore {
+            self = .stray(name)
         } else if name.hasSuffix(Self.deletedSuffix), name.contains(".") {
             self = .deleted(name)
         } else if name.hasSuffix(Self.straySuffix), name.contains(".") {

@@ -9,13 +9,18 @@ public struct MetaProperties: Hashable, Sendable {
     /// The value of `version` while `martlet restore` fills the directory. It is not a number, so Apache Kafka does not
     /// start from the directory or format it either.
     public static let incompleteRestoreVersion = "incomplete-restore"
+    private static let hiddenIDPrefix = "#martlet.directory.id="
     private static let sizeMax = 64 << 10
 
     /// The format version: 1, or 0 for a directory that was written before KRaft.
     public var version: Int
     public var clusterID: String?
     public var nodeID: BrokerID?
+    /// The directory ID, or nil if the directory was last used by Kafka 3.6 or earlier.
     public var directoryID: DirectoryID?
+    /// True if the file has the directory ID only in a comment. Kafka 3.6 and earlier do not start unless the files of
+    /// all directories have the same entries.
+    public var isDirectoryIDHidden = false
 
     /// Creates the properties that formatting a directory writes.
     public init(
@@ -58,7 +63,10 @@ public struct MetaProperties: Hashable, Sendable {
             }
             result.nodeID = BrokerID(id)
         }
-        if let text = entries["directory.id"] {
+        let comment = contents.split(separator: "\n").first { $0.hasPrefix(hiddenIDPrefix) }
+        let hiddenID = comment.map { String($0.dropFirst(hiddenIDPrefix.count)) }
+        result.isDirectoryIDHidden = entries["directory.id"] == nil && hiddenID != nil
+        if let text = entries["directory.id"] ?? hiddenID {
             guard let id = UUID(text), !id.isReserved else {
                 throw fault("directory.id=\(text) is not a valid id")
             }
@@ -77,10 +85,29 @@ public struct MetaProperties: Hashable, Sendable {
         entries["version"] = String(version)
         entries["cluster.id"] = clusterID
         entries[version == 0 ? "broker.id" : "node.id"] = nodeID.map { String($0.rawValue) }
-        entries["directory.id"] = directoryID?.description
+        var comment = ""
+        if let directoryID, isDirectoryIDHidden {
+            comment = "\(Self.hiddenIDPrefix)\(directoryID)\n"
+        } else {
+            entries["directory.id"] = directoryID?.description
+        }
         let file = AtomicFile(
             fileSystem: fileSystem, path: PathName.join(directory, Self.fileName))
-        try file.replace(with: SharedBytes(utf8: entries.storedText(at: now)))
+        try file.replace(with: SharedBytes(utf8: entries.storedText(at: now) + comment))
+    }
+
+    /// Returns the cluster ID that the storage tool of Kafka 3.6 and earlier stores if it is given `text`, or nil if
+    /// that tool rejects `text`.
+    ///
+    /// The tool decodes the text as a UUID and encodes the UUID again. The last of the 22 characters has four unused
+    /// bits, so the stored ID can end with another character than `text`.
+    public static func normalizedClusterID(_ text: String) -> String? {
+        let digits = text.hasSuffix("==") ? String(text.dropLast(2)) : text
+        // Two more characters complete the last byte, so that the decoder accepts any value of the unused bits.
+        guard digits.utf8.count == 22, let bytes = SharedBytes(base64URL: digits + "AA") else {
+            return nil
+        }
+        return UUID(high: bytes.integer(at: 0), low: bytes.integer(at: 8)).description
     }
 
     /// Returns an error message if the directory belongs to another cluster or node, and nil otherwise. The message
@@ -90,8 +117,9 @@ public struct MetaProperties: Hashable, Sendable {
     ) -> String? {
         if let clusterID, clusterID != expected {
             return """
-                \(directory) belongs to cluster \(clusterID), not to \(expected). Point log.dirs at \
-                another directory. Emptying and formatting this directory would discard the records of that cluster.
+                \(directory) belongs to cluster \(clusterID), not to \(expected). Correct the cluster ID \
+                (--cluster-id, or CLUSTER_ID in a container), or mount the node's own disk. A start on a new or \
+                empty directory would abandon the records in this directory.
                 """
         }
         if let nodeID, nodeID != node {

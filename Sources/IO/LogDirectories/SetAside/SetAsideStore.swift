@@ -10,13 +10,14 @@ public import Ports
 ///
 /// Apache Kafka refuses to start if a log directory contains a directory whose name it cannot parse, and it loads every
 /// directory whose name it can parse, unless the topic in that name is `__cluster_metadata`. The store's name therefore
-/// parses as a stray log of that topic.
+/// parses as a stray log of that topic. In a directory that was taken over from Kafka 3.6 or earlier, the name parses
+/// as a future log of that topic instead.
 ///
 /// An entry exists from the moment at which its log directory appears in it, which is one atomic rename. The store is
 /// on the same file system as the logs, so moving a log in or out copies no data. All methods block on disk I/O, and
 /// they may run on any thread.
 public struct SetAsideStore: Sendable {
-    /// The name of the store's directory within a log directory.
+    /// The usual name of the store's directory within a log directory.
     public static let directoryName = LogDirectoryName.setAsideStore
     /// The suffix of an entry's directory while its files are being removed.
     static let removalSuffix = ".removing"
@@ -40,7 +41,10 @@ public struct SetAsideStore: Sendable {
     }
 
     /// The path of the store's directory.
-    public var path: String { PathName.join(logDirectory, Self.directoryName) }
+    public var path: String {
+        let legacy = PathName.join(logDirectory, LogDirectoryName.legacySetAsideStore)
+        return fileSystem.exists(legacy) ? legacy : PathName.join(logDirectory, Self.directoryName)
+    }
 
     /// Returns the path of an entry's directory.
     public func path(of entry: SetAsideEntry) -> String { PathName.join(path, entry.id) }

@@ -24,6 +24,36 @@ public struct ReadOnlyLog {
             .sorted { $0.offset < $1.offset }
     }
 
+    /// True if the log has a manifest. Apache Kafka deletes that file when it opens the log.
+    public var hasManifest: Bool { fileSystem.exists(PathName.join(directory, ManifestFile.name)) }
+
+    /// The base offset of the first segment, or zero if the log has no segment.
+    public var startOffset: Offset { segments.first?.offset ?? .zero }
+
+    /// Returns the first corrupt batch that other records follow, or nil if there is none. A torn last write is no
+    /// such batch.
+    public func midLogCorruption() throws(LogError) -> MidLogCorruption? {
+        var found: MidLogCorruption?
+        for segment in segments {
+            let file = try open(segment)
+            defer { file.close() }
+            let end = Int(try file.sizeOnDisk())
+            if let found, end > 0 { return found }
+            var scanner = BatchScanner(file, from: 0, to: end, window: Self.readWindowBytes)
+            while let header = try scanner.header(),
+                Self.hasValidChecksum(try scanner.batch(header))
+            {
+                scanner.skip(header)
+            }
+            guard scanner.position < end else { continue }
+            found = MidLogCorruption(
+                path: PathName.join(directory, segment.description), position: scanner.position)
+            let search = BatchSearch(file: file, end: end)
+            if try search.firstValidBatch(from: scanner.position) != nil { return found }
+        }
+        return nil
+    }
+
     /// Returns true if the log starts with message format v0 or v1, which Kafka wrote before 0.11.
     public func usesLegacyFormat() throws(LogError) -> Bool {
         for segment in segments {

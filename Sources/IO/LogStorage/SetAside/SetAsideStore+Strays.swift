@@ -9,7 +9,8 @@ extension SetAsideStore {
     ) throws(FileError) -> [SetAsideEntry] {
         var entries: [SetAsideEntry] = []
         for child in try fileSystem.list(logDirectory) where child.isDirectory {
-            guard case .stray = LogDirectoryName(child.name), child.name != Self.directoryName,
+            guard case .stray = LogDirectoryName(child.name),
+                !LogDirectoryName.setAsideStores.contains(child.name),
                 let dot = child.name.lastIndex(of: "."),
                 case .log(let partition) = LogDirectoryName(String(child.name[..<dot]))
             else { continue }

@@ -69,6 +69,10 @@ package struct MetadataCompatibilityScan {
         if let problem = current.unsupportedFormat ?? bootstrap.unsupportedFormat {
             return .tooNew(problem)
         }
+        // Kafka 3.2 and earlier stored no level. Later releases run such a log at level 1 until the operator raises it.
+        if bootstrap.levels.isEmpty, current.levels.isEmpty, !current.skippedHeaders.isEmpty {
+            return .tooOld(level: 1)
+        }
         // The bootstrap levels apply only until the log has feature levels of its own.
         return (current.levels.isEmpty ? bootstrap : current).incompatibility
     }

@@ -42,6 +42,41 @@ extension MetadataStore {
         return try open()
     }
 
+    /// Throws the error with which a start would fail on metadata files that Apache Kafka wrote last. The method
+    /// changes nothing. It does not examine a log that has a manifest, because Martlet was the last to use such a log.
+    package static func checkKafkaFiles(
+        of configuration: NodeConfiguration, on fileSystem: any FileSystem
+    ) throws(MetadataStoreError) {
+        let directory = configuration.metadataDirectory
+        let files = LogStorage.SnapshotStore(in: directory, on: fileSystem)
+        let logStart: Offset
+        let ids: [OffsetAndEpoch]
+        let corruption: MidLogCorruption?
+        do throws(LogError) {
+            // A running Kafka writes a snapshot before it deletes segments, so the segments are listed first.
+            let log = try ReadOnlyLog(in: files.directory, on: fileSystem)
+            guard !log.hasManifest else { return }
+            logStart = log.startOffset
+            ids = try files.list()
+            corruption = try log.midLogCorruption()
+        } catch {
+            throw .log(error)
+        }
+        if let corruption, configuration.isController,
+            try voters(configuration, files) == [configuration.nodeID]
+        {
+            throw .lostRecords("\(LogError.midLogCorruption(corruption))")
+        }
+        _ = try bootstrapRecords(in: directory, on: fileSystem)
+        _ = try storedElection(in: files)
+        guard
+            let (oldest, newest) = try startingSnapshots(
+                among: ids, logStart: logStart, in: files.directory)
+        else { return }
+        _ = try load(newest, from: files)
+        if oldest != newest { _ = try load(oldest, from: files) }
+    }
+
     /// Returns true if the newest snapshot ends beyond the last flushed offset of the metadata log. The snapshot then
     /// replaces the whole log, so corruption in the log does not matter. For example, such a snapshot is written when
     /// an operator recovers a lost controller quorum.

@@ -20,7 +20,8 @@ package enum MetadataStoreError: Error, CustomStringConvertible {
         case .log(let error): error.description
         case .corrupt(let path, let cause):
             "\(path) is corrupt: \(cause). If the other controllers are healthy, move the directory "
-                + "away and format this node again. It then fetches the metadata from them."
+                + "away and format this node again. The node then fetches the metadata from them, but "
+                + "abandons all records in that log directory. Otherwise, restore the directory from a backup."
         case .lostRecords(let damage):
             "\(damage). No other controller has these records. Restore the directory from a backup. "
                 + "\(Remedy.acceptMetadataLoss)"
@@ -94,6 +95,12 @@ package final class MetadataStore {
 
     /// Reads the last persisted term and vote from `quorum-state`.
     func storedElection() throws(MetadataStoreError) -> ElectionState {
+        try Self.storedElection(in: files)
+    }
+
+    static func storedElection(
+        in files: LogStorage.SnapshotStore
+    ) throws(MetadataStoreError) -> ElectionState {
         let found: SharedBytes?
         do throws(LogError) {
             found = try files.readQuorumState()
@@ -101,7 +108,7 @@ package final class MetadataStore {
             throw .log(error)
         }
         guard let found else { return .initial }
-        let path = "\(directory)/quorum-state"
+        let path = "\(files.directory)/quorum-state"
         guard let text = found.utf8 else {
             throw .corrupt(path: path, cause: "the file is not valid UTF-8")
         }
@@ -154,6 +161,24 @@ extension MetadataStore {
         } catch {
             throw .corrupt(path: files.path(id), cause: "\(error)")
         }
+    }
+
+    /// Returns the snapshots from which a node loads a log that starts at `logStart`: the newest snapshot, and the
+    /// oldest snapshot within the log's range. Returns nil if the log needs no snapshot and has none.
+    ///
+    /// - Throws: `.corrupt` if no snapshot covers the offsets below `logStart`.
+    static func startingSnapshots(
+        among ids: [OffsetAndEpoch], logStart: Offset, in directory: String
+    ) throws(MetadataStoreError) -> (oldest: OffsetAndEpoch, newest: OffsetAndEpoch)? {
+        guard logStart <= ids.last?.offset ?? .zero else {
+            throw .corrupt(
+                path: directory,
+                cause:
+                    "the log starts at \(logStart.rawValue), and no snapshot covers the earlier offsets"
+            )
+        }
+        guard let newest = ids.last, newest.offset > .zero else { return nil }
+        return (ids.first { $0.offset > .zero && $0.offset >= logStart } ?? newest, newest)
     }
 
     /// Reads a whole snapshot file. Throws if it is missing.

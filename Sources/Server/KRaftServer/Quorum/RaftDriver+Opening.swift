@@ -48,19 +48,13 @@ extension RaftDriver {
             shape.reset(at: bootstrapSnapshot.file, membership: bootstrapSnapshot.membership)
             isComplete = log.logStartOffset == .zero
         }
-        let snapshotIDs = ids.filter { $0.offset > .zero }
-        guard log.logStartOffset <= snapshotIDs.last?.offset ?? .zero else {
-            throw .corrupt(
-                path: store.directory,
-                cause:
-                    "the log starts at \(log.logStartOffset.rawValue), and no snapshot covers the earlier offsets"
-            )
-        }
-        guard let last = snapshotIDs.last else { return }
+        guard
+            let (first, last) = try MetadataStore.startingSnapshots(
+                among: ids, logStart: log.logStartOffset, in: store.directory)
+        else { return }
         let loaded = try store.load(last)
         newest = loaded
-        let reaching = snapshotIDs.first { $0.offset >= log.logStartOffset }
-        let oldest = reaching == last ? loaded : try store.load(reaching ?? last)
+        let oldest = first == last ? loaded : try store.load(first)
         do throws(LogError) {
             if !logMatchesSnapshot(last, in: log) {
                 shape.reset(at: loaded.file, membership: loaded.membership)
@@ -72,7 +66,7 @@ extension RaftDriver {
         } catch {
             throw .log(error)
         }
-        for id in snapshotIDs where id.offset >= shape.start {
+        for id in ids where id.offset > .zero && id.offset >= shape.start {
             shape.addSnapshot(.init(id: id, bytes: try store.size(of: id)))
         }
     }

@@ -1,35 +1,40 @@
-internal import Configuration
+package import Configuration
 internal import Health
 internal import LogStorage
 internal import Model
-internal import Ports
-internal import ServerCore
-internal import Telemetry
+package import Ports
+package import ServerCore
 
 /// The startup check that validates each directory's `meta.properties` and then locks the directory.
-struct LogDirectoryValidator {
+package struct LogDirectoryValidator {
     private struct Identity {
         let path: String
-        let id: DirectoryID
+        /// The stored directory ID, or nil if the directory has none yet.
+        let id: DirectoryID?
+        let form: LockedLogDirectory.IDForm
     }
 
     private let configuration: NodeConfiguration
     private let fileSystem: any FileSystem
-    private let log: Log
+    private let directoryFailed: (_ path: String, _ cause: String) -> Void
     private var identities: [Identity] = []
     /// The directories that failed, in the order found.
     private var failures: [(path: String, error: LogError)] = []
     /// The cluster ID of the first directory, which all others must match.
     private(set) var clusterID = ""
 
-    init(_ configuration: NodeConfiguration, _ fileSystem: any FileSystem, _ log: Log) {
+    /// - Parameter directoryFailed: Called for each failed directory without which the node can start.
+    package init(
+        _ configuration: NodeConfiguration, _ fileSystem: any FileSystem,
+        directoryFailed: @escaping (_ path: String, _ cause: String) -> Void
+    ) {
         self.configuration = configuration
         self.fileSystem = fileSystem
-        self.log = log
+        self.directoryFailed = directoryFailed
     }
 
-    /// Validates and locks the directories, and returns the usable ones.
-    mutating func run() throws(StartError) -> [LockedLogDirectory] {
+    /// Validates the directories. The method neither writes nor locks.
+    package mutating func validate() throws(StartError) {
         for path in configuration.directories {
             let found: MetaProperties?
             do throws(LogError) {
@@ -40,17 +45,14 @@ struct LogDirectoryValidator {
             }
             try identify(path, found)
         }
-        let directories = try lock()
-        guard directories.contains(where: { configuration.logDirectories.contains($0.handle.path) })
-        else {
-            for taken in directories { taken.directory.release() }
-            let first = failures.first
-            throw StartError(
-                first.map { LogDirectory.errorMessage(for: $0.error, at: $0.path) }
-                    ?? "log.dirs is empty"
-            )
-        }
-        return directories
+        try requireLogDirectory(among: identities.map(\.path))
+    }
+
+    private func requireLogDirectory(among usable: [String]) throws(StartError) {
+        guard !usable.contains(where: configuration.logDirectories.contains) else { return }
+        throw StartError(
+            failures.first.map { LogDirectory.errorMessage(for: $0.error, at: $0.path) }
+                ?? "log.dirs is empty")
     }
 
     private func properties(at path: String) throws(LogError) -> MetaProperties? {
@@ -79,42 +81,48 @@ struct LogDirectoryValidator {
                 "\(path) is not formatted: \(path)/meta.properties does not exist. To fix this, "
                     + [Remedy.mountDisk, .formatDirectories()].text)
         }
-        guard let cluster = properties.clusterID, let id = properties.directoryID else {
+        guard let cluster = properties.clusterID else {
             throw StartError(
-                "\(path)/meta.properties has no cluster.id or directory.id. The directory "
-                    + "was last used by a version before Kafka 3.7. Start Kafka 3.7 or later on it "
-                    + "once, in KRaft mode, which adds them.")
+                "\(path)/meta.properties has no cluster.id. Copy that line from the meta.properties of "
+                    + "another directory of the cluster.")
         }
+        let id = properties.directoryID
         if identities.isEmpty { clusterID = cluster }
         if let fault = properties.mismatch(
             clusterID: clusterID, nodeID: configuration.nodeID, in: path)
         {
             throw StartError(fault)
         }
-        if let duplicate = identities.first(where: { $0.id == id }) {
+        if id != nil, let duplicate = identities.first(where: { $0.id == id }) {
             throw StartError(
                 "\(path) and \(duplicate.path) have the same directory.id, so one is a copy of the "
                     + "other. Remove one of them from log.dirs.")
         }
-        identities.append(Identity(path: path, id: id))
+        let form: LockedLogDirectory.IDForm =
+            id == nil ? .missing : properties.isDirectoryIDHidden ? .hidden : .entry
+        identities.append(Identity(path: path, id: id, form: form))
     }
 
-    private mutating func lock() throws(StartError) -> [LockedLogDirectory] {
+    /// Locks the validated directories, and returns the usable ones. A directory without a directory ID gets a random
+    /// ID, which `LockedLogDirectory.storeID` stores later.
+    mutating func lock(entropy: any RandomSource) throws(StartError) -> [LockedLogDirectory] {
         var directories: [LockedLogDirectory] = []
-        for one in identities {
-            do throws(LogError) {
-                directories.append(
-                    LockedLogDirectory(
-                        directory: try LogDirectory(one.path, on: fileSystem),
-                        handle: handle(of: one.id, at: one.path)))
-            } catch {
-                do throws(StartError) {
-                    try skipFailedDirectory(one.path, error)
+        do throws(StartError) {
+            for one in identities {
+                let id = one.id ?? DirectoryID(UUID.random { entropy.next() })
+                do throws(LogError) {
+                    directories.append(
+                        LockedLogDirectory(
+                            directory: try LogDirectory(one.path, on: fileSystem),
+                            handle: handle(of: id, at: one.path), idForm: one.form))
                 } catch {
-                    for taken in directories { taken.directory.release() }
-                    throw error
+                    try skipFailedDirectory(one.path, error)
                 }
             }
+            try requireLogDirectory(among: directories.map(\.handle.path))
+        } catch {
+            for taken in directories { taken.directory.release() }
+            throw error
         }
         return directories
     }
@@ -127,9 +135,7 @@ struct LogDirectoryValidator {
             throw StartError(LogDirectory.errorMessage(for: error, at: path))
         }
         failures.append((path, error))
-        log.error(
-            "logDirectoryFailed",
-            ["directory": path, "cause": LogDirectory.errorMessage(for: error, at: path)])
+        directoryFailed(path, LogDirectory.errorMessage(for: error, at: path))
     }
 
     private func handle(of id: DirectoryID, at path: String) -> LogDirectoryHandle {

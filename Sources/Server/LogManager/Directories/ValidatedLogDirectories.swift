@@ -1,6 +1,6 @@
 package import Configuration
 package import LogStorage
-internal import Model
+package import Model
 package import Ports
 package import ServerCore
 package import Telemetry
@@ -9,6 +9,42 @@ package import Telemetry
 package struct LockedLogDirectory: Sendable {
     package let directory: LogDirectory
     package let handle: LogDirectoryHandle
+    /// The form in which `meta.properties` had the directory ID at startup.
+    var idForm = IDForm.entry
+
+    enum IDForm {
+        case entry
+        /// See `MetaProperties.isDirectoryIDHidden`.
+        case hidden
+        case missing
+    }
+
+    /// Stores the directory ID if `meta.properties` has none. The ID must be durable before a journal or a registration
+    /// uses it, so a failure prevents the start, as in Kafka. Blocks on disk I/O.
+    ///
+    /// - Parameter isOnlyDirectory: False if the node has other directories. The ID then stays hidden until `revealID`.
+    package func storeID(isOnlyDirectory: Bool, now: Timestamp) throws(StartError) {
+        guard idForm == .missing else { return }
+        do { try writeID(isHidden: !isOnlyDirectory, now: now) } catch {
+            throw StartError(LogDirectory.errorMessage(for: error, at: handle.path))
+        }
+    }
+
+    /// Turns a hidden directory ID into an entry, in the background. Kafka 3.7 and later ignore a hidden ID.
+    func revealID(now: Timestamp, log: Log) {
+        guard idForm != .entry else { return }
+        handle.background.perform {
+            do throws(LogError) { try writeID(isHidden: false, now: now) } catch {
+                log.warn("directoryIDUpdateFailed", ["directory": handle.path, "cause": error])
+            }
+        }
+    }
+
+    private func writeID(isHidden: Bool, now: Timestamp) throws(LogError) {
+        try handle.withReserve { () throws(LogError) in
+            try directory.storeID(handle.id, isHidden: isHidden, now: now)
+        }
+    }
 
     /// Creates the `KafkaGuard`, a subdirectory that keeps Apache Kafka from starting on this log directory (decision
     /// 0508). Blocks on disk I/O.
@@ -39,13 +75,24 @@ package struct ValidatedLogDirectories {
         directories.filter { configuration.logDirectories.contains($0.directory.path) }
     }
 
+    /// Reveals the hidden directory IDs. Call this on the metadata loop.
+    package func revealIDs(_ node: Node) {
+        for directory in directories {
+            directory.revealID(
+                now: node.world.metadataLoop.wallTime, log: node.logging.log("storage"))
+        }
+    }
+
     /// Verifies that every directory belongs to this node, then locks them. Nothing is written, not even a lock file,
     /// until all directories have been verified.
     package static func check(
         _ configuration: NodeConfiguration, world: NodeEnvironment, log: Log
     ) throws(StartError) -> ValidatedLogDirectories {
-        var check = LogDirectoryValidator(configuration, world.fileSystem, log)
-        let directories = try check.run()
+        var check = LogDirectoryValidator(configuration, world.fileSystem) { path, cause in
+            log.error("logDirectoryFailed", ["directory": path, "cause": cause])
+        }
+        try check.validate()
+        let directories = try check.lock(entropy: world.entropy)
         let handles = configuration.logDirectories.map { path in
             directories.first { $0.handle.path == path }?.handle
                 ?? check.failedHandle(at: path, besides: directories)

@@ -167,11 +167,13 @@ package enum ContainerStartCommand: Tool {
         do { stored = try MetaProperties.read(in: directory, on: host.fileSystem) } catch {
             throw .failed("\(directory) cannot be used: \(error). Check its owner and permissions.")
         }
-        guard stored?.version != 0 else {
+        // A broker that has migrated to KRaft may keep version 0, but it has a metadata log.
+        let metadataLog = SnapshotStore(in: directory, on: host.fileSystem).directory
+        guard stored?.version != 0 || host.fileSystem.exists(metadataLog) else {
             throw .failed(
                 "\(directory) holds the data of a broker whose metadata is in ZooKeeper, which "
-                    + "Martlet cannot read. Migrate the cluster to KRaft with Kafka 3.9 first, or "
-                    + "start with an empty volume.")
+                    + "Martlet cannot read. Migrate the cluster to KRaft with Kafka 3.9 first. A "
+                    + "start with an empty volume would abandon this data.")
         }
         return stored?.clusterID
     }

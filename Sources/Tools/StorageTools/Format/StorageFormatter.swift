@@ -89,6 +89,15 @@ package struct StorageFormatter: Sendable {
                 empty.append(directory)
                 continue
             }
+            if let stored = found.clusterID, stored != clusterID,
+                stored == MetaProperties.normalizedClusterID(clusterID)
+            {
+                var formatter = self
+                formatter.clusterID = stored
+                let notice =
+                    "Kafka has stored the cluster ID \(clusterID) as \(stored). Format new nodes with the stored ID."
+                return try [notice] + formatter.run(on: fileSystem, entropy: entropy, now: now)
+            }
             if let mismatch = found.mismatch(
                 clusterID: clusterID, nodeID: nodeID, in: directory)
             {
@@ -140,7 +149,9 @@ package struct StorageFormatter: Sendable {
         of directory: String, on fileSystem: any FileSystem
     ) throws(ToolFailure) -> MetaProperties? {
         do { return try MetaProperties.read(in: directory, on: fileSystem) } catch {
-            throw .failed("\(directory) cannot be used: \(error). Repair it or change log.dirs.")
+            throw .failed(
+                "\(directory) cannot be used: \(error). Repair the file, or correct the permissions. A start on "
+                    + "another directory would abandon the records in this directory.")
         }
     }
 

@@ -234,6 +234,19 @@ struct LogDirectoryTests {
                 .contains("node 3, not to node 4"))
     }
 
+    @Test(
+        arguments: [
+            ("abcdefghijklmnopqrstuv", "abcdefghijklmnopqrstug"),
+            ("abcdefghijklmnopqrstuv==", "abcdefghijklmnopqrstug"),
+            ("4L6g3nShT-eMCtK--X86sw", "4L6g3nShT-eMCtK--X86sw"),
+            ("abcdefghijklmnopqrstu!", nil), ("short", nil),
+        ] as [(String, String?)])
+    func `a cluster ID is normalized as by the storage tool of Kafka 3.6`(
+        given: String, stored: String?
+    ) {
+        #expect(MetaProperties.normalizedClusterID(given) == stored)
+    }
+
     @Test func `meta.properties is parsed with Java's syntax, and invalid contents are rejected`()
         throws
     {
