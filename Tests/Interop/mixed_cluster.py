@@ -36,7 +36,7 @@ SETTINGS = {
 }
 LOADING_ERROR = re.compile(
     r"Encountered .* fault|Failed to load metadata|Error loading transactions|Replaying record .* failed"
-    r"|Unknown (record|message) type|Found a corrupted|Failed to load producer snapshot"
+    r"|Unknown (record|message) type|Error loading offsets|Found a corrupted|Failed to load producer snapshot"
 )
 
 
@@ -146,6 +146,7 @@ class MixedCluster(Cluster):
     """Brokers 1 to `brokers`. They are also the controllers, unless `controllers` adds dedicated ones after them."""
 
     base_settings = SETTINGS
+    node_class = MixedNode
 
     def __init__(self, brokers=3, controllers=0, dynamic_quorum=False, directories=1, **properties):
         replicas = min(brokers, 3)
@@ -166,7 +167,7 @@ class MixedCluster(Cluster):
         )
         self.size = brokers
         self.dynamic_quorum = dynamic_quorum
-        self.nodes = {number: MixedNode(self, number, node.properties) for number, node in self.nodes.items()}
+        self.nodes = {number: self.node_class(self, number, node.properties) for number, node in self.nodes.items()}
         self.brokers = list(self.nodes.values())[:brokers]
         self.controllers = list(self.nodes.values())[brokers:] or self.brokers
         for node in self.nodes.values():

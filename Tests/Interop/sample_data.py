@@ -42,6 +42,8 @@ class SingleNode(MixedCluster):
 class SampleData:
     """Topics, groups, users and settings whose names start with `name`. One transaction stays open."""
 
+    group_protocols = ("classic", "consumer")
+
     def __init__(self, cluster, name):
         self.cluster = cluster
         self.name = name
@@ -114,7 +116,7 @@ class SampleData:
         wait_until(f"the compaction of {topic}", lambda: len(read_partition(self.cluster.client, topic, 0)) == 5)
 
     def write_groups(self):
-        for protocol in "classic", "consumer":
+        for protocol in self.group_protocols:
             consumer = Consumer(
                 {
                     **self.cluster.client,
@@ -162,8 +164,12 @@ class SampleData:
                 self.transactional.abort_transaction(TIMEOUT)
 
     def write_metadata(self):
+        for command in self.metadata_commands():
+            self.cluster.tool(*command.split())
+
+    def metadata_commands(self):
         name = self.name
-        for command in [
+        return [
             f"topics --create --topic {name}-deleted --partitions 1",
             f"topics --delete --topic {name}-deleted",
             f"acls --add --allow-principal User:{name} --operation Read --topic {name}- "
@@ -177,5 +183,4 @@ class SampleData:
             f"configs --alter --ip 192.0.2.{len(name)} --add-config connection_creation_rate=30",
             f"configs --alter --broker-defaults --add-config max.connections={1000 + len(name)}",
             f"client-metrics --alter --name {name} --metrics org.apache.kafka.producer. --interval 60000",
-        ]:
-            self.cluster.tool(*command.split())
+        ]

@@ -9,12 +9,13 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from confluent_kafka.admin import AdminClient
 
 import distribution
+from kafka3 import needs_kafka3
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
 from support.cluster import PORT_BASE
 from support.console.console_data import client_settings, committed, produce
 from support.storage.backups import LIMIT, BackupTestCase, Bank, read
 from support.storage.object_store import needs_seaweedfs
-from zookeeper_cluster import ZooKeeperCluster, needs_kafka3
+from zookeeper_cluster import ZooKeeperCluster
 
 
 def is_coordinator_ready(consumer):

@@ -1,17 +1,14 @@
 """Stops a node, starts the other implementation on its log directories, and compares all state. Then swaps back."""
 
-import pathlib
 import re
 
-from confluent_kafka import KafkaError
-from confluent_kafka.admin import AdminClient
-
-from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedNode, other, wait_until
+from mixed_cluster import KAFKA, MARTLET, MixedNode, other
 from sample_data import SampleData, SingleNode
-from support.cluster_state import differences, read_partition, read_state
+from support.cluster_state import differences, read_state
+from swap_checks import SwapTest
 
 
-class ColdSwap(InteropTest):
+class ColdSwap(SwapTest):
     def test_kafka_to_martlet_and_back_after_clean_stops(self):
         self.swap_and_swap_back(KAFKA, MixedNode.terminate)
 
@@ -52,11 +49,6 @@ class ColdSwap(InteropTest):
             self.check_login_and_acls(data)
         self.cluster.assert_kafka_read_all_records()
 
-    def wait_for_start_offset_checkpoint(self, topic):
-        """A killed Kafka broker forgets DeleteRecords until its first checkpoint, 30 s after it has started."""
-        files = [pathlib.Path(directory, "log-start-offset-checkpoint") for directory in self.cluster.node.log_dirs]
-        wait_until("the checkpoint", lambda: any(file.exists() and topic in file.read_text() for file in files))
-
     def state(self, data):
         """Reads the state with Kafka's tools, whichever implementation runs."""
 
@@ -86,56 +78,3 @@ class ColdSwap(InteropTest):
         levels = re.findall(r"Feature: (\S+) .*?FinalizedVersionLevel: (\S+)", " ".join(state["features describe"]))
         state["features describe"] = [f"{name}={level}" for name, level in levels if level != "0"]
         return state
-
-    def check_that_producers_continue(self, data):
-        """The producers from before the swap keep their sequences, and the open transaction commits."""
-        client = self.cluster.client
-        data.send(data.idempotent, data.appended, [{"value": "after"}])
-        producers = self.cluster.tool(
-            "transactions", "describe-producers", "--topic", data.appended, "--partition", "0"
-        ).stdout
-        # An epoch bump would show that the broker had rejected the producer's next sequence number.
-        self.assertEqual([(row[1], row[3]) for row in map(str.split, producers.splitlines()[1:])], [("0", "3")])
-        data.transactional.commit_transaction(TIMEOUT)
-        for partition in range(2):
-            wait_until(
-                "the records of the open transaction",
-                lambda: (
-                    [b"committed", b"committed", b"open"]
-                    == [message.value() for message in read_partition(client, data.transactions, partition)]
-                ),
-            )
-        wait_until(
-            "the offset of the open transaction",
-            lambda: (
-                [data.records, "0", "3"]
-                in (
-                    line.split()[1:4]
-                    for line in self.cluster.tool(
-                        "consumer-groups", "--describe", "--group", data.transactions
-                    ).stdout.splitlines()
-                )
-            ),
-        )
-
-    def check_login_and_acls(self, data):
-        login = {
-            "bootstrap.servers": self.cluster.sasl_address,
-            "security.protocol": "SASL_PLAINTEXT",
-            "log_level": 0,
-            "sasl.mechanism": "SCRAM-SHA-256",
-            "sasl.username": data.name,
-            "sasl.password": f"{data.name}-secret",
-        }
-        admin = AdminClient(login)
-        self.assertEqual(
-            set(admin.list_topics(timeout=TIMEOUT).topics), {data.records, data.appended, f"{data.name}-compacted"}
-        )
-        errors = []
-        intruder = AdminClient({**login, "sasl.password": "wrong", "error_cb": errors.append})
-        wait_until(
-            "the rejection of a wrong password",
-            lambda: (
-                intruder.poll(0.1) is not None and any(error.code() == KafkaError._AUTHENTICATION for error in errors)
-            ),
-        )

@@ -2,20 +2,12 @@
 
 import os
 import subprocess
-import unittest
 
-import distribution
+from kafka3 import java
 from mixed_cluster import MixedCluster, wait_until, write_properties
 from support.cluster import NodeFailed, port_is_free
 
-HOME = os.environ.get("KAFKA3_HOME", "")
-needs_kafka3 = unittest.skipUnless(HOME, "KAFKA3_HOME does not name an Apache Kafka 3.x distribution")
 KRAFT_SETTINGS = ("process.roles", "controller.listener.names", "controller.quorum.voters")
-
-
-def java(main_class):
-    options = [*distribution.JVM_OPTIONS, *distribution.LOG_OPTIONS, "-Dlevel=INFO", "-Xmx256m"]
-    return ["java", *options, "-cp", os.path.join(HOME, "libs", "*"), main_class]
 
 
 class ZooKeeperCluster(MixedCluster):

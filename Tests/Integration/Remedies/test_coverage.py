@@ -17,6 +17,10 @@ RUN_ELSEWHERE = {
     "martlet doctor --config FILE": (f"Remedies/{CONFIGURATION_TESTS}", '"doctor", "--json", "--config"'),
     "martlet verify": ("Tools/test_tools.py", 'self.tool("verify"'),
     "martlet storage replay-journal": ("Storage/test_power_loss.py", 'run("storage", "replay-journal"'),
+    "martlet features upgrade --release-version": (
+        "Storage/test_kafka_directories.py",
+        '"upgrade", "--release-version"',
+    ),
     "martlet cluster-mirrors --delete": ("Remedies/test_mirror_remedies.py", 'self.mirror.tool, "--delete"'),
     "martlet storage recover-quorum -c FILE --allow-data-loss": (
         "Storage/test_corruption.py",

@@ -1,5 +1,6 @@
 """Reads everything that a cluster stores for its clients, in a form that can be compared and saved as JSON."""
 
+import re
 import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
@@ -7,23 +8,30 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, To
 from support.cluster import run
 
 TIMEOUT = 120
+# The commands whose requests Kafka 3 lacks, and the command that needs Kafka 3.5.
+KAFKA_4_DESCRIPTIONS = [
+    "groups --list",
+    "share-groups --describe --all-groups",
+    "configs --describe --entity-type groups",
+    "client-metrics --describe",
+]
+SCRAM_DESCRIPTION = "configs --describe --entity-type users"
 DESCRIPTIONS = [
     "topics --describe --exclude-internal",
     "get-offsets --exclude-internal-topics --time earliest",
     "get-offsets --exclude-internal-topics --time latest",
     "get-offsets --topic .*-records --time max-timestamp",
     "get-offsets --topic .*-records --time 1700000002500",
-    "groups --list",
     "consumer-groups --describe --all-groups",
-    "share-groups --describe --all-groups",
     "acls --list",
-    "configs --describe --entity-type users",
     "configs --describe --entity-type clients",
     "configs --describe --entity-type ips",
     "configs --describe --entity-type brokers --entity-default",
-    "configs --describe --entity-type groups",
-    "client-metrics --describe",
+    SCRAM_DESCRIPTION,
+    *KAFKA_4_DESCRIPTIONS,
 ]
+# A topic config that Kafka 3 stores and Kafka 4 has removed.
+REMOVED_CONFIG = "message.timestamp.difference.max.ms=86400000"
 # The settings of a node that serves recorded log directories. Nothing may expire, however old the recording is.
 RECORDED_SETTINGS = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -66,10 +74,10 @@ def read_partition(client, topic, partition, isolation="read_committed"):
         consumer.close()
 
 
-def read_state(client, tool, more_descriptions=()):
+def read_state(client, tool, more_descriptions=(), descriptions=DESCRIPTIONS):
     """Maps each partition and each description to its lines. `tool(name, *arguments)` returns a tool's output."""
     state = {}
-    for command in [*DESCRIPTIONS, *more_descriptions]:
+    for command in [*descriptions, *more_descriptions]:
         state[command] = sorted(" ".join(line.split()) for line in tool(*command.split()).splitlines() if line.strip())
     for line in state["get-offsets --exclude-internal-topics --time latest"]:
         topic, partition, _ = line.split(":")
@@ -81,13 +89,24 @@ def read_state(client, tool, more_descriptions=()):
     return state
 
 
-def read_recorded_state(bootstrap):
+def read_recorded_state(bootstrap, descriptions=DESCRIPTIONS):
     """Returns the state of a node that runs on recorded log directories, after aborting their open transaction."""
     client = {"bootstrap.servers": bootstrap, "log_level": 0}
     Producer({**client, "transactional.id": "recorded-transactions"}).init_transactions(TIMEOUT)
     return read_state(
-        client, lambda name, *arguments: run(name, "--bootstrap-server", bootstrap, *arguments, timeout=TIMEOUT).stdout
+        client,
+        lambda name, *arguments: run(name, "--bootstrap-server", bootstrap, *arguments, timeout=TIMEOUT).stdout,
+        descriptions=descriptions,
     )
+
+
+def comparable_with_kafka_3(state):
+    """Returns a state without the parts of the topic descriptions that differ between Kafka 3 and Kafka 4.
+
+    Kafka 4 adds eligible leader replicas, and does not describe the configs that it has removed.
+    """
+    key = "topics --describe --exclude-internal"
+    return {**state, key: [re.sub(rf" Elr:.*|{REMOVED_CONFIG},?", "", line) for line in state[key]]}
 
 
 def differences(expected, actual):
