@@ -22,16 +22,13 @@ final class MirrorCommand {
     /// the mirror has updated its own metadata since the command computed that change.
     private static let conflictBackoff = Duration.milliseconds(20)
     private static let conflictTimeout = Duration.seconds(10)
-    /// How long a failover waits for all partition leaders to report their progress, and how often it queries them.
-    private static let leaderTimeout = Duration.seconds(10)
-    private static let leaderBackoff = Duration.milliseconds(200)
 
-    private let command: ClusterMirrorCommand
-    private let manager: MirrorManager
-    private let makeSource: SourceFactory
+    let command: ClusterMirrorCommand
+    let manager: MirrorManager
+    let makeSource: SourceFactory
     private var completion: ((ClusterMirrorResult) -> Void)?
-    private var result = ClusterMirrorResult()
-    private var client: SourceCluster?
+    var result = ClusterMirrorResult()
+    var client: SourceCluster?
     /// True if this `--start` command must also start to mirror the schema registry's topic.
     private var impliesSchemas = false
 
@@ -42,8 +39,8 @@ final class MirrorCommand {
         (self.command, self.manager, self.makeSource) = (command, manager, makeSource)
     }
 
-    private var context: ShardContext { manager.context }
-    private var name: Identifier { command.mirrorName }
+    var context: ShardContext { manager.context }
+    var name: Identifier { command.mirrorName }
 
     func run(then: @escaping (ClusterMirrorResult) -> Void) {
         completion = then
@@ -62,7 +59,7 @@ final class MirrorCommand {
             case .switchOver: try startSwitch()
             case .pause: changePhases(by: .pause)
             case .resume: changePhases(by: .resume)
-            case .stop: try stop(until: context.loop.now + Self.leaderTimeout)
+            case .stop: try stop(since: context.loop.now)
             case .verifySwitch: try verifySwitch()
             case nil: throw MirrorError("The action \(command.actionCode) is not supported.")
             }
@@ -70,7 +67,7 @@ final class MirrorCommand {
     }
 
     /// Runs one step of the command, and rejects the command if the step throws.
-    private func attempt(_ step: () throws(MirrorError) -> Void) {
+    func attempt(_ step: () throws(MirrorError) -> Void) {
         do { try step() } catch { reject(error) }
     }
 
@@ -79,12 +76,12 @@ final class MirrorCommand {
         finish()
     }
 
-    private func finish() {
+    func finish() {
         client.take()?.admin.close()
         completion.take()?(result)
     }
 
-    private func planner(of name: Identifier? = nil) throws(MirrorError) -> MirrorPlanner {
+    func planner(of name: Identifier? = nil) throws(MirrorError) -> MirrorPlanner {
         let name = name ?? self.name
         guard let mirror = context.image.clusterMirror(name) else {
             throw MirrorError(
@@ -98,8 +95,10 @@ final class MirrorCommand {
     }
 
     /// Submits the metadata change that `derive` computes, and reports the outcome as the command's result.
-    private func submit(
-        until deadline: Instant? = nil,
+    ///
+    /// - Parameter lastStep: A step that runs after the change, and that must finish the command.
+    func submit(
+        until deadline: Instant? = nil, lastStep: (() -> Void)? = nil,
         _ derive: @escaping () throws(MirrorError) -> ClusterMirrorChange
     ) {
         let (loop, deadline) = (context.loop, deadline ?? context.loop.now + Self.conflictTimeout)
@@ -110,7 +109,7 @@ final class MirrorCommand {
                 let code = ErrorCode(rawValue: outcome.code)
                 if code == .invalidUpdateVersion, loop.now < deadline {
                     loop.scheduleTimer(at: loop.now + Self.conflictBackoff) { [self] in
-                        submit(until: deadline, derive)
+                        submit(until: deadline, lastStep: lastStep, derive)
                     }
                     return
                 }
@@ -125,6 +124,7 @@ final class MirrorCommand {
                             "topics": result.selectedTopics.count,
                         ])
                 }
+                if let lastStep { return lastStep() }
                 impliesSchemas ? startSchemas() : finish()
             }
         }
@@ -304,7 +304,7 @@ final class MirrorCommand {
 
     /// Stores `summary` in the command's result. If `rejection` is set, this method throws an error with that message.
     /// In a dry run, the method adds the message to the result's warnings instead.
-    private func report(_ summary: [String], rejection: String?) throws(MirrorError) {
+    func report(_ summary: [String], rejection: String?) throws(MirrorError) {
         result.summary = summary.map { $0.truncated(toBytes: 4_000) }
         guard let rejection else { return }
         guard !command.isDryRun else { return result.warnings.append(rejection) }
@@ -415,15 +415,8 @@ final class MirrorCommand {
     private func compareEnds(
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
-        let sourceTopics = SourceTopic.all(in: topology)
-        // Check that no client has written to the source since the failover. Each source partition must still have the
-        // end offset that the mirror stored at the failover. A partition that was created later must be empty.
-        let expected = topics.flatMap { topic in
-            let cuts = topic.state.partitions
-            return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {
-                (TopicPartition(topic.name, Int32($0)), $0 < cuts.count ? cuts[$0].endOffset : 0)
-            }
-        }
+        // Check that no client has written to the source since the failover.
+        let expected = Self.failoverEnds(of: topics, in: topology)
         client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
             [self] ends in
             if let failure = ends.failure { return reject(Self.uncheckedSource("\(failure)")) }
@@ -454,47 +447,5 @@ final class MirrorCommand {
             let deadline = context.loop.wallTime + .milliseconds(command.timeoutMs)
             return try planner.change(topics, by: action, fenced: fenced, deadline: deadline)
         }
-    }
-
-    /// Waits until all partition leaders have reported their progress or `deadline` passes, then begins the failover. A
-    /// partition without a report is truncated to the offset that the mirror last stored in the metadata.
-    private func stop(until deadline: Instant) throws(MirrorError) {
-        guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
-            throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")
-        }
-        let query = ClusterMirrorQuery(
-            mirrorName: name, includesTransactions: true, includesTimestampSpans: true)
-        manager.queryProgress(query) { [self] progress in
-            let makePlan = { [self] (planner: MirrorPlanner) throws(MirrorError) -> FailoverPlan in
-                FailoverPlan(
-                    of: try planner.topics(selectedBy: command), by: planner, choice: choice,
-                    progress: progress, localTime: context.loop.wallTime)
-            }
-            attempt { () throws(MirrorError) in
-                let loop = context.loop
-                if try makePlan(planner()).unreportedPartition != nil, loop.now < deadline {
-                    loop.scheduleTimer(at: loop.now + Self.leaderBackoff) { [self] in
-                        attempt { () throws(MirrorError) in try stop(until: deadline) }
-                    }
-                    return
-                }
-                submit { [self] () throws(MirrorError) in
-                    let planner = try planner()
-                    return try stop(makePlan(planner), planner)
-                }
-            }
-        }
-    }
-
-    private func stop(_ plan: FailoverPlan, _ planner: MirrorPlanner) throws(MirrorError)
-        -> ClusterMirrorChange
-    {
-        result.selectedTopics = plan.topics.map(\.name)
-        result.unprotectedTopics = planner.unprotectedTopics + planner.leftoverTopics
-        result.uncertainties = planner.uncertainties(of: plan.topics)
-        result.warnings = planner.warnings(of: .stop, for: plan.topics) + plan.warnings
-        let notes = planner.notes(aboutFailoverOf: plan.topics, isDryRun: command.isDryRun)
-        try report(plan.summary + notes, rejection: plan.rejection)
-        return planner.stop(plan, for: command)
     }
 }

@@ -100,6 +100,7 @@ extension MirrorManager {
                     revision: reports.map(\.revision).min() ?? -1,
                     coordinatorTimeMs: reports.map(\.coordinatorTimeMs).max() ?? -1,
                     confirmedCutTimeMs: reports.map(\.confirmedCutTimeMs).max() ?? -1,
+                    sourceResponseTimeMs: reports.map(\.sourceResponseTimeMs).max() ?? -1,
                     problems: reports.flatMap(\.problems), warnings: reports.flatMap(\.warnings),
                     finishedOffsetsPartitions: reports.flatMap(\.finishedOffsetsPartitions),
                     finishedShareStatePartitions: reports.flatMap(\.finishedShareStatePartitions),

@@ -51,7 +51,7 @@ class Lag(LagTestCase):
         self.assertGreater(mirror.topic("ledger")["partitions"][0]["lag"], 0)
         source.nodes[1].kill()
         copied = min(partition["destinationOffset"] for partition in mirror.topic("ledger")["partitions"]) // 2
-        mirror.tool("--stop", "--topics", "ledger")
+        self.assertIn("last caught up with the source", mirror.error_of("--stop", "--topics", "ledger"))
         kept = [len(read(destination, "ledger", partition)) for partition in (0, 1)]
         self.assertEqual(kept[0], kept[1])
         self.assertGreaterEqual(kept[0], max(copied - 4, 2))

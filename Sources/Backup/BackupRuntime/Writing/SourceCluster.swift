@@ -45,6 +45,8 @@ package final class SourceCluster {
     /// The number of partitions in the last metadata, including the partitions of topics that the topic filter
     /// excludes.
     package private(set) var listedPartitionCount = 0
+    /// The time at which a broker last responded to a request for the topology. A rejected login is also a response.
+    package private(set) var responseTime: Timestamp?
     /// How long the backup waits for an unresponsive broker. After this time, the backup takes restore points without
     /// that broker.
     private let failureTimeout: Duration
@@ -147,6 +149,10 @@ package final class SourceCluster {
     ) {
         admin.metadata(of: nil, from: source, within: requestTimeout) { [self] result in
             record(result.error, of: source)
+            switch result {
+            case .success, .failure(.authenticationFailed): responseTime = loop.wallTime
+            case .failure: break
+            }
             then(
                 Result { () throws(ClientError) in try topology(of: result.get()) }.mapError {
                     let remedy =

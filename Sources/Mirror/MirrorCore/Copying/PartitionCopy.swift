@@ -108,6 +108,10 @@ package struct PartitionCopy {
     /// True once a Fetch response from the source cluster has been used to update `caughtUpTime`. Until then, the
     /// partition's lag is based only on the time that was passed to the initializer.
     package private(set) var isLagMeasured = false
+    /// The time of the source's latest Fetch response for the partition, including a response with an error code.
+    package var responseTime: Timestamp?
+    /// True if the source's latest metadata has no leader for the partition.
+    package var isSourceOffline = false
     package private(set) var maxProducerID: ProducerID
     /// The topics for which each transactional producer has committed group offsets in this log.
     package private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]

@@ -24,13 +24,21 @@ package struct FailoverPlan {
     /// Without a report, the failover truncates the partition to the offset that the mirror last stored in the
     /// metadata, even with `--keep-copied`.
     package private(set) var unreportedPartition: TopicPartition?
-    /// The topics for which the mirror has not copied all records of the source cluster. A topic is in this set if one
-    /// of its partitions meets either condition:
-    ///
-    /// - The partition's log ends at a lower offset in this cluster than in the source cluster.
-    /// - The mirror is copying the topic for the first time and has copied some of the partition's records, but the
-    ///   partition's end offset in the source cluster is unknown. The copy is then assumed to be incomplete.
-    private(set) var laggingTopics: Set<TopicID> = []
+    /// The topics that the command does not take over from a copy, so that only the source can confirm that they lack
+    /// nothing. The source of such a topic has outlived an earlier failover, or the command cancels the topic's
+    /// alignment.
+    package var unconfirmedTopics: [MirroredTopic] {
+        topics.filter { topic in
+            failures[topic.id] == nil
+                && (topic.state.hasSourceOutlivedFailover
+                    || topic.state.partitions.contains(where: \.keepsOwnRecords))
+        }
+    }
+    /// True if a topic is not caught up, but may soon be, because one of its leaders has only just begun to copy.
+    package private(set) var hasStartingCopy = false
+    /// The reason why the failover is incomplete, for each topic that may lack records.
+    private(set) var failures: [TopicID: String] = [:]
+    private let catchUp: CatchUpCheck
     /// One warning for each topic in which the failover could lose an application's latest output.
     ///
     /// For example, an application reads topic A and writes its results to topic B. The mirror has copied the
@@ -58,19 +66,20 @@ package struct FailoverPlan {
     ) {
         self.choice = choice
         let clock = progress.coordinatorClock(of: planner.mirror, localTime: localTime)
-        func time(ofCut state: MirroredTopicState) -> Timestamp? {
-            guard state.hasCut else { return nil }
-            return state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
-        }
+        let catchUp = CatchUpCheck(of: planner.mirror, progress, localTime: localTime)
+        self.catchUp = catchUp
         // Collect the topics that consumer groups read, each with the time at which its group offsets were copied. The
         // loop below warns if another topic's records were copied only up to an earlier time. After a failover, an
         // application that reads the first topic and writes the second topic would be missing its latest output.
         let inputs = planner.mirror.topics.compactMap { topic -> (Identifier, Timestamp)? in
             let hasGroups = !planner.image.mirroredGroupOffsets(of: topic.id).groups.isEmpty
-            return hasGroups ? time(ofCut: topic.state).map { (topic.name, $0) } : nil
+            return hasGroups ? catchUp.cutTime(of: topic.state).map { (topic.name, $0) } : nil
         }
         for var topic in selected {
             let state = topic.state
+            if !state.phase.isDetached {
+                failures[topic.id] = planner.failure(ofStopping: topic, catchUp)
+            }
             // Choose the offsets at which the failover truncates the topic's logs. Skip the topic in two cases:
             // - The topic has already failed over.
             // - The mirror is still preparing the topic's existing logs for copying. This happens, for example, at the
@@ -78,11 +87,9 @@ package struct FailoverPlan {
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
-                let cutTime = time(ofCut: state)
+                let cutTime = catchUp.cutTime(of: state)
                 plan(&topic, progress, cutTime: cutTime, now: clock.now)
-                if let cutTime {
-                    let copyTime = max(
-                        cutTime, Self.copyTime(of: topic, progress, now: clock.now) ?? .none)
+                if cutTime != nil, let copyTime = catchUp.caughtUpTime(of: topic) {
                     compare(output: topic.name, copiedUntil: copyTime, with: inputs)
                 }
             }
@@ -100,20 +107,10 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        // The topic is lagging if any of its partitions ends before the corresponding source partition.
-        //
-        // The local leader does not always know where the source partition ends. This happens if mirroring is paused or
-        // has failed, or if the source has been unreachable since the leader's election. The leader then reports a
-        // negative `sourceEndOffset`. Such a partition counts as lagging if it has records and the topic's initial copy
-        // is unfinished.
-        let isFirstCopy =
-            topic.state.isInFirstCopy
-            && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
-        if reports.contains(where: {
-            $0.sourceEndOffset > $0.logEndOffset
-                || isFirstCopy && $0.sourceEndOffset < 0 && $0.logEndOffset > 0
-        }) {
-            laggingTopics.insert(topic.id)
+        if topic.state.phase.isCopying, !catchUp.isCaughtUp(topic),
+            reports.contains(where: { $0.sourceEndOffset < 0 })
+        {
+            hasStartingCopy = true
         }
         if topic.state.hasTransactions || reports.contains(where: { !$0.producers.isEmpty }) {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
@@ -149,20 +146,9 @@ package struct FailoverPlan {
             topic.state.partitions[Int(report.index)] = cut
             topic.state.maxProducerID = max(topic.state.maxProducerID, report.maxProducerID)
         }
-        if let cutTime, let copyTime = Self.copyTime(of: topic, progress, now: now) {
+        if let cutTime, let copyTime = catchUp.copyTime(of: topic) {
             (topic.state.cutTimeMs, topic.state.isInCut) = (max(cutTime, copyTime).rawValue, false)
         }
-    }
-
-    /// Returns the time up to which the mirror has copied all records of `topic`. That is `now` minus the largest
-    /// mirroring lag of the topic's partitions. Returns nil if the lag of any partition is unknown.
-    private static func copyTime(
-        of topic: MirroredTopic, _ progress: MirrorProgress, now: Timestamp
-    ) -> Timestamp? {
-        guard let reports = progress.all(of: topic.id, count: topic.state.partitions.count),
-            reports.allSatisfy(\.isLagMeasured), let lag = reports.map(\.lagMs).max()
-        else { return nil }
-        return Timestamp(now.rawValue - lag)
     }
 
     /// Adds a warning if a failover could lose the output of an application that reads a topic in `inputs` and writes

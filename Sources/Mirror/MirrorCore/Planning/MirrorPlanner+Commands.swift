@@ -176,52 +176,63 @@ extension MirrorPlanner {
             + "are past the input."
     }
 
-    /// Returns a message that explains which data `topic` lacks after its failover, or an empty string if the topic
-    /// lacks nothing.
-    private func failure(ofStopping topic: MirroredTopic, _ plan: FailoverPlan) -> String {
+    /// Returns the reason why a failover of `topic` would be incomplete, or nil if the topic lacks nothing.
+    func failure(ofStopping topic: MirroredTopic, _ catchUp: CatchUpCheck) -> String? {
         let state = topic.state
         guard !state.partitions.contains(where: \.keepsOwnRecords) else {
-            return state.isBeingAdopted ? "The mirror had not begun to copy the topic." : ""
+            return state.isBeingAdopted ? "The mirror had not begun to copy the topic." : nil
         }
-        if isLeftBehindInFirstCopy(state) || !state.hasCut && plan.laggingTopics.contains(topic.id)
-        {
-            return
-                "The topic had not caught up with the source, so it lacks records and group offsets."
-        }
+        let neverCaughtUp =
+            "The topic had not caught up with the source, so it lacks records and group offsets."
+        if isLeftBehindInFirstCopy(state) { return neverCaughtUp }
         if state.isOmitted {
             return
                 "The topic has failed over at an older cut than the topics to which transactions connect it. "
                 + "The transactions after that cut can be incomplete."
         }
-        return Self.reason(forNotCopying: state) ?? ""
-    }
-
-    /// Returns a message for the operator if mirroring of the topic is paused or has failed. The message explains why
-    /// the topic lacks the source cluster's newer records. Returns nil for a topic in another phase.
-    private static func reason(forNotCopying state: MirroredTopicState) -> String? {
-        guard !state.partitions.contains(where: \.keepsOwnRecords) else { return nil }
-        if state.phase == .paused {
-            return
-                "The topic was paused, so it lacks all records that the source has received since the pause."
+        if state.phase == .failed {
+            return "The mirror had stopped copying the topic before the failover. \(state.failure)"
         }
-        guard state.phase == .failed else { return nil }
-        return "The mirror had stopped copying the topic before the failover. \(state.failure)"
+        guard !catchUp.isCaughtUp(topic) else { return nil }
+        guard let time = catchUp.caughtUpTime(of: topic) else { return neverCaughtUp }
+        return (state.phase == .paused ? "The topic was paused. " : "")
+            + "The topic last caught up with the source at \(time.iso8601), and lacks any "
+            + "records that the source has received since then."
     }
 
-    /// Returns the notes that the failover command (`--stop`) prints after its plan.
-    ///
-    /// A topic that is paused or has failed lacks the source cluster's newer records. In a dry run, the notes include a
-    /// warning about the first such topic.
-    package func notes(aboutFailoverOf topics: [MirroredTopic], isDryRun: Bool) -> [String] {
-        let incomplete = topics.compactMap { topic in
-            Self.reason(forNotCopying: topic.state).map {
+    /// Returns the notes that the failover command (`--stop`) prints after its plan. In a dry run, the notes name the
+    /// first topic whose failover would be incomplete.
+    package func notes(about plan: FailoverPlan, isDryRun: Bool) -> [String] {
+        let incomplete = plan.topics.compactMap { topic in
+            plan.failures[topic.id].map {
                 "The failover of topic \(topic.name) would be incomplete. \($0)"
             }
         }
         return [
-            olderCut(among: topics), movedGroups(of: topics), isDryRun ? incomplete.first : nil,
+            olderCut(among: plan.topics), movedGroups(of: plan.topics),
+            isDryRun ? incomplete.first : nil,
         ]
         .compactMap { $0 }
+    }
+
+    /// Returns the change that stores what the coordinator has observed of the source, or nil if the metadata already
+    /// has these observations. A failover needs them after a restart of this cluster.
+    ///
+    /// - Parameter outlived: The topics after whose failover the source has responded.
+    package func record(_ catchUp: CatchUpCheck, outlived: Set<TopicID>) -> ClusterMirrorChange? {
+        let changes = mirror.topics.compactMap { topic -> TopicChange? in
+            var state = topic.state
+            let isDetached = state.phase.isDetached
+            state.wasCaughtUpAtSourceLoss =
+                !isDetached && catchUp.wasCaughtUpAtSourceLoss(topic)
+            if isDetached, outlived.contains(topic.id) { state.hasSourceOutlivedFailover = true }
+            // The controller rejects the state of a topic that has received further partitions since its failover.
+            guard state != topic.state,
+                image.topic(topic.id)?.partitionCount == state.partitions.count
+            else { return nil }
+            return TopicChange(name: topic.name, topicID: topic.id.uuid, state: state.encoded())
+        }
+        return changes.isEmpty ? nil : change(changes)
     }
 
     /// Returns the messages that a planned failover (`--switch`) prints before it changes anything.
@@ -266,6 +277,7 @@ extension MirrorPlanner {
     {
         let changes = plan.topics.filter { !$0.state.phase.isDetached }.map { topic in
             var stopping = topic
+            stopping.state.wasCaughtUpAtSourceLoss = false
             // If the mirror has not finished its initial copy of a topic, the failover may leave all of the topic's
             // partitions empty. Record this case with the special value -1 in `cutTimeMs`, so that
             // `hasFailedOverUncopied` can detect it later.
@@ -274,7 +286,7 @@ extension MirrorPlanner {
             {
                 stopping.state.cutTimeMs = -1
             }
-            return change(stopping, to: .stopping, failure: failure(ofStopping: topic, plan))
+            return change(stopping, to: .stopping, failure: plan.failures[topic.id] ?? "")
         }
         var result = change(changes, detaching: plan.topics)
         if result.definition == nil {

@@ -6,12 +6,35 @@ internal import Metadata
 internal import MirrorCore
 internal import Mirroring
 internal import Model
+internal import Ports
 internal import ServerCore
 
 /// The periodic task that checks whether the former source cluster has accepted writes to topics that have failed over
 /// (decision 0502).
 extension MirrorCoordinator {
     private static let comparisonInterval = Duration.seconds(5)
+
+    /// The state of the requests that find out whether the source has outlived a failover.
+    struct FormerSourceProbe {
+        /// The topics after whose failover the source has responded, until the metadata records that response.
+        var outlived: Set<TopicID> = []
+        fileprivate var nextTime = Instant.zero
+    }
+
+    /// Sends a request to the source as soon as a failover has begun, and repeats it until the source responds.
+    func probeFormerSource(_ planner: MirrorPlanner) {
+        let ids = planner.mirror.topics.filter {
+            $0.state.phase.isDetached && !$0.state.wasSwitched
+                && !$0.state.hasSourceOutlivedFailover
+        }.map(\.id)
+        probe.outlived.formIntersection(ids)
+        guard !probe.outlived.isSuperset(of: ids), loop.now >= probe.nextTime else { return }
+        probe.nextTime = .distantFuture
+        source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
+            if result.error == nil { probe.outlived.formUnion(ids) }
+            probe.nextTime = loop.now + (result.error == nil ? .zero : Self.comparisonInterval)
+        }
+    }
 
     /// Schedules the next check for divergence. The check compares each failed-over topic with the same topic in the
     /// former source cluster.

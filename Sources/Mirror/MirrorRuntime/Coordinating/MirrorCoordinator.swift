@@ -56,6 +56,7 @@ final class MirrorCoordinator {
     /// The result of the latest check of the former source cluster after a failover. It lists the failed-over topics
     /// that are still writable in the former source cluster, and the topics that have received new records there.
     var formerSource = MirrorPlanner.FormerSourceTopics()
+    var probe = FormerSourceProbe()
     /// A snapshot of the source cluster's state, which the mirror uses to detect that the source is idle. While the
     /// source still matches the snapshot, the mirror does not recompute the offsets at which a failover would truncate
     /// the logs. Nil if the source may have changed since the snapshot.
@@ -135,6 +136,7 @@ final class MirrorCoordinator {
         (report.coordinatorTimeMs, report.confirmedCutTimeMs) = (
             loop.wallTime.rawValue, confirmedCutTime.rawValue
         )
+        report.sourceResponseTimeMs = source.responseTime?.rawValue ?? -1
         var problems =
             following.reported.problems
             + [fenceProblem ?? switchProblem, failoverProblem, unfencing.problem].compactMap { $0 }
@@ -197,7 +199,11 @@ final class MirrorCoordinator {
         let next = { [self] in
             schedule(after: isBusy ? Self.busyInterval : Self.idleInterval) { $0.advance() }
         }
-        guard isBusy || topics.contains(where: \.state.phase.isCopying) else {
+        probeFormerSource(planner)
+        let isObserved = topics.contains {
+            $0.state.phase.isCopying || $0.state.wasCaughtUpAtSourceLoss
+        }
+        guard isBusy || isObserved || !probe.outlived.isEmpty else {
             latestReports = []
             return next()
         }
@@ -216,7 +222,14 @@ final class MirrorCoordinator {
                 }
             }
             let expired = planner.cancelExpiredSwitches(now: loop.wallTime)
-            guard let change = expired ?? planner.advance(progress) else { return next() }
+            guard let change = expired ?? planner.advance(progress) else {
+                let catchUp = CatchUpCheck(of: planner.mirror, progress, localTime: loop.wallTime)
+                guard let change = planner.record(catchUp, outlived: probe.outlived) else {
+                    return next()
+                }
+                // The next call derives a rejected change again.
+                return submit(change) { _ in next() }
+            }
             submit(change) { [self] result in
                 if result.error == nil { logPhases(of: change) }
                 schedule(after: Self.busyInterval) { $0.advance() }

@@ -312,7 +312,10 @@ final class ReplicaCopy: CopyTarget {
         copy.forgetTransactions(endingBelow: Offset(partition.mirror?.cut.endOffset ?? 0))
         report.sourceEndOffset = copy.sourceEnd?.rawValue ?? -1
         report.sourceStartOffset = copy.sourceStart.rawValue
-        report.lagMs = max(0, (partition.context.loop.wallTime - copy.caughtUpTime).inMilliseconds)
+        let now = partition.context.loop.wallTime
+        report.lagMs = max(0, (now - copy.caughtUpTime).inMilliseconds)
+        report.sourceSilenceMs = copy.responseTime.map { max(0, (now - $0).inMilliseconds) } ?? -1
+        report.isSourceOffline = copy.isSourceOffline
         (report.generation, report.isLagMeasured) = (copy.generation ?? -1, copy.isLagMeasured)
         report.maxProducerID = max(report.maxProducerID, copy.maxProducerID.rawValue)
         report.dataEndOffset = copy.dataEnd.rawValue

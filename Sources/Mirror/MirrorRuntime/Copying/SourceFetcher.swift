@@ -166,6 +166,8 @@ final class SourceFetcher {
         for leader in leaders.values { leader.targets = [] }
         guard let topology else { return }
         for target in targets {
+            let sourceLeader = topology.partitions[target.copy.partition]?.leader
+            target.copy.isSourceOffline = sourceLeader == BrokerID.none
             guard let found = topology.partitions[target.copy.partition],
                 found.topicID == target.sourceTopicID, found.leader != .none
             else {
@@ -306,6 +308,7 @@ final class SourceFetcher {
                 if let failure = results.failure { backOff(target, "\(failure)") }
                 continue
             }
+            target.copy.responseTime = time
             if found.records?.isEmpty == false { lastServed = target }
             var response = PartitionCopy.Response(
                 found.records ?? .empty, highWatermark: Offset(max(found.highWatermark, 0)),

@@ -323,9 +323,7 @@ package final class FailoverScenario {
         if move != .plannedSwitch {
             warnings.removeAll { $0.contains("is older than the group offsets") }
         }
-        if let problem = (warnings + mirroredTopics.map(\.state.failure)).first(where: {
-            !$0.isEmpty
-        }) {
+        if let problem = (warnings + unexpectedFailures(after: move)).first {
             throw MirrorViolation("failoversAreComplete", problem)
         }
         transfers.aborted.formUnion(application?.bank.aborted ?? [])
@@ -339,6 +337,16 @@ package final class FailoverScenario {
             move != .plannedSwitch && !mirroredTopics.contains { $0.name == late }
             && writable.cluster.checker.committedMetadata.topicID(named: late) != nil
         (lastMove, leftoverTopic) = (move, isLeftOver ? late : nil)
+    }
+
+    /// Returns the reasons for an incomplete failover that the faults do not explain. The faults before an unplanned
+    /// failover can keep a topic from catching up, and the source can be lost just after it has created a topic.
+    private func unexpectedFailures(after move: Move) -> [String] {
+        mirroredTopics.filter { topic in
+            let (state, isLate) = (topic.state, topic.name == Self.lateLedger(of: round))
+            return move == .plannedSwitch
+                || !(state.failure.contains("last caught up") || isLate && !state.hasCut)
+        }.map(\.state.failure).filter { !$0.isEmpty }
     }
 
     /// Reads and checks the contents of the `standby` cluster after a failover to that cluster. The method makes each

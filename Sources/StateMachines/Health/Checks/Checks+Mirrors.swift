@@ -58,16 +58,13 @@ extension MirrorHealthData {
         ).about(partitions: failed.flatMap(\.partitions))
     }
 
-    /// Reports the mirrored topics that are missing records after a failover.
-    ///
-    /// A failover has a target end offset for each partition, chosen so that no transaction is split. In the reported
-    /// topics, the failover happened before the mirror had copied all records up to the target offsets.
+    /// Reports the topics whose failover was incomplete.
     private func incompleteFailoverFinding(_ progress: Progress) -> HealthFinding? {
         let incomplete = progress.topics.filter { $0.phase == .stopped && $0.failure != nil }
         guard !incomplete.isEmpty else { return nil }
         return HealthFinding(
             .error, .mirrorFailed,
-            "The failover of mirror \(name) was incomplete, so records are missing from "
+            "The failover of mirror \(name) was incomplete, so records can be missing from "
                 + "\(abbreviatedList(incomplete.map(\.name))).",
             evidence: Self.failures(of: incomplete), remedies: [.acknowledgeFailover(of: name)]
         ).about(partitions: incomplete.flatMap(\.partitions))

@@ -21,7 +21,7 @@ struct FailoverPlanTests {
     {
         .init(
             logEndOffset: 50, highWatermark: 48, lagMs: 100_000 - copied, isLagMeasured: true,
-            maxProducerID: 9, producers: producers)
+            sourceSilenceMs: 100_000 - copied, maxProducerID: 9, producers: producers)
     }
 
     private func plan(_ choice: FailoverChoice, _ report: ClusterMirrorReport.Partition) throws
@@ -122,8 +122,8 @@ struct FailoverPlanTests {
         var fixture = try MirrorFixture()
         try fixture.start()
         var report = report(copied: 1)
-        report.sourceEndOffset = sourceEnd
-        let plan = try fixture.planFailover(of: [fixture.topic()], report: report)
+        (report.sourceEndOffset, report.isLagMeasured) = (sourceEnd, sourceEnd == 50)
+        let plan = try fixture.planFailover(of: [fixture.topic()], report: report, now: 100_000)
         try fixture.submit(fixture.planner().stop(plan, for: .init()))
         #expect(try fixture.topic().state.failure.isEmpty == isComplete)
     }

@@ -151,7 +151,9 @@ struct MirrorFixture {
     /// Returns the plan of a failover in which the leader of `orders-0` reports `report`.
     func planFailover(
         of topics: [MirroredTopic], _ choice: FailoverChoice = .exact,
-        report: ClusterMirrorReport.Partition = .init(), now: Timestamp = 1
+        report: ClusterMirrorReport.Partition = .init(
+            lagMs: 0, isLagMeasured: true, sourceSilenceMs: 0),
+        now: Timestamp = 1
     ) throws -> FailoverPlan {
         FailoverPlan(
             of: topics, by: try planner(), choice: choice, progress: progress(report),

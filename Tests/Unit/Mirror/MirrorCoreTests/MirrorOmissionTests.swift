@@ -48,7 +48,8 @@ struct MirrorOmissionTests {
         var fixture = try withPausedTopic()
         try fixture.submit(fixture.cut(at: 20, time: 9))
         let planner = try fixture.planner()
-        let notes = planner.notes(aboutFailoverOf: planner.mirror.topics, isDryRun: true)
+        let notes = try planner.notes(
+            about: fixture.planFailover(of: planner.mirror.topics), isDryRun: true)
         #expect(notes.last?.contains("topic other would be incomplete") == true)
         try fixture.stop(planner.mirror.topics)
         let failures = try fixture.planner().mirror.topics.map(\.state.failure)
