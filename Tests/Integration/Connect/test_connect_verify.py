@@ -72,6 +72,46 @@ class CapturedTables(VerificationTestCase):
         self.assertGreater(event["source"]["ts_ms"], self.events()[0]["source"]["ts_ms"])
         self.assertIsNone(tombstone.value())
 
+    def test_a_repair_deletes_a_row_with_every_converter_and_registers_no_further_schema(self):
+        registry = start_registry(type(self), self.cluster)
+        cloud_events = "io.debezium.converters.CloudEventsConverter"
+        in_registry = {"value_converter_schema_registry_url": REGISTRY_URL}
+        protobuf = {"value_converter": "io.confluent.connect.protobuf.ProtobufConverter", **in_registry}
+        avro = {"value_converter": "io.confluent.connect.avro.AvroConverter", **in_registry}
+        converters = {
+            "protobuf": protobuf,
+            "protobuf_flat": protobuf
+            | FLATTEN
+            | {"transforms": "flat", "transforms_flat_delete_tombstone_handling_mode": "rewrite-with-tombstone"},
+            "avro_plain": avro | {"value_converter_connect_meta_data": "false"},
+            "json_schema": {"value_converter": "io.confluent.connect.json.JsonSchemaConverter", **in_registry},
+            "events": {"value_converter": cloud_events},
+            "events_schemaless": {"value_converter": cloud_events, "value_converter_json_schemas_enable": "false"},
+            "events_avro": {
+                "value_converter": cloud_events,
+                "value_converter_serializer_type": "avro",
+                "value_converter_schema_cloudevents_name": "Event",
+                "value_converter_data_serializer_type": "avro",
+                "value_converter_avro_schema_registry_url": REGISTRY_URL,
+            },
+        }
+
+        def versions():
+            return {subject: registry.get_versions(subject) for subject in registry.get_subjects()}
+
+        for name, settings in converters.items():
+            with self.subTest(name):
+                self.prepare(name, TYPED + "CREATE PUBLICATION dbz_publication FOR TABLE items;", 2, **settings)
+                self.sql(TYPED_ROWS)
+                self.start_streaming()
+                self.change_without_events("DELETE FROM items WHERE id = 10")
+                registered = versions()
+                self.assert_repairs(1)
+                deletion, tombstone = self.reader.read(self.topic)[3:]
+                self.assertEqual((deletion.key(), tombstone.key(), tombstone.value()), (*[b'{"id":10}'] * 2, None))
+                self.assertIn(b"it's ", deletion.value())
+                self.assertEqual(versions(), registered)
+
     def test_the_status_and_the_metrics_show_the_differing_rows_until_a_repair_has_removed_them(self):
         self.prepare_repairable("shown", rows=400)
         self.wait_for_tables({"public.items": "VERIFIED"})

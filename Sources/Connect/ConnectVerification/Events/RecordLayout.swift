@@ -28,12 +28,7 @@ package struct RecordLayout {
     /// The field values that mark a record as a deletion, such as `__deleted=true`. The list is empty if a delete
     /// record has a null row instead.
     private var deletionMarkers: [DeletionMarker] = []
-    /// True if `deletion(after:)` builds correct delete records for this table. When the topic has a row that no longer
-    /// exists in the table, such records are needed to repair the topic.
-    ///
-    /// The value is determined with a sample row: the built records must match the connector's own delete records. They
-    /// do not match, for example, if the connector puts column values into a header.
-    package private(set) var canConstructDeletions = false
+    private let deletionTemplate: DeletionTemplate?
 
     package var isKeyless: Bool { keylessColumns != nil }
 
@@ -56,7 +51,8 @@ package struct RecordLayout {
         rowPath = Self.findRowPath(in: samples)
         let hasKey = !samples.snapshot.key.value.isNull
         keylessColumns = hasKey ? nil : ChangeEventContents.columnNames(of: samples.snapshot) ?? []
-        canConstructDeletions = reproducesSampleDeletion()
+        deletionTemplate = try DeletionTemplate(
+            event: event, decoded: samples, writesTombstones: writesTombstones, pipeline: pipeline)
         guard !hasKey else {
             try findMetadataFields()
             findDeletionMarkers()
@@ -172,7 +168,7 @@ package struct RecordLayout {
     /// To find the path, this method compares a sample insert record with a sample delete record. At each nesting
     /// level, the method descends into the first struct that differs between the two records. If the sample delete
     /// record has no value, the method compares the insert records of two different rows instead.
-    private static func findRowPath(in samples: SampleRecords) -> [String] {
+    static func findRowPath(in samples: SampleRecords) -> [String] {
         var write = samples.original.create.value.value
         var other = samples.original.delete?.value.value ?? .null
         if other.isNull { other = samples.withOtherRow.create.value.value }
@@ -265,6 +261,12 @@ package struct RecordLayout {
 
     private func writtenKey(of record: ConnectRecord) -> RowKey? {
         if case .write(let row)? = effects(of: record)?.last { row.key } else { nil }
+    }
+
+    /// Returns the records with which a repair deletes the row of `last`, before the converters and without a key.
+    /// Returns nil if the records that the transforms produce for a deletion cannot be derived from `last`.
+    package func deletion(after last: ConnectRecord) -> [ConnectRecord]? {
+        deletionTemplate?.deletion(after: last)
     }
 
     /// Returns true if the only effect of a record is to delete the row with the given key.

@@ -134,28 +134,18 @@ struct TopicRepair {
             "The records that the transforms produce for a deletion cannot be derived from a row's last record."
         )
         let decoded = try session.decode(last)
-        guard let layout = scan.owner(of: decoded), layout.canConstructDeletions else {
+        guard let layout = scan.owner(of: decoded), let records = layout.deletion(after: decoded)
+        else {
             throw unconstructible
         }
-        return try layout.deletion(after: decoded).map { record in
-            var encoded = try session.encode(
-                ConnectRecord(topic: record.topic, value: record.value))
+        return try records.map { record in
+            var encoded = try session.encode(record)
             // Give the deletion the same key bytes and the same partition as the row's latest record in the topic
             // (`last`). Compaction then removes the row's earlier records.
             (encoded.key, encoded.partition) = (last.key, last.partition)
-            encoded.headers = record.headers.map(RecordHeader.init(encoded:))
             guard layout.deletes(key, try session.decode(encoded)) else { throw unconstructible }
             return encoded
         }
-    }
-}
-
-extension RecordHeader {
-    /// Converts a Connect header into a Kafka record header. The value of `header` must be raw bytes, as in the records
-    /// that `VerificationSession.decode` returns.
-    fileprivate init(encoded header: Header) {
-        let bytes: [UInt8]? = if case .bytes(let bytes) = header.value.value { bytes } else { nil }
-        self.init(key: SharedBytes(utf8: header.key), value: bytes.map { SharedBytes($0) })
     }
 }
 

@@ -151,8 +151,8 @@ struct RecordLayoutTests {
         let last = try #require(
             try chain.record(of: event("u", id: 7, note: "old").withOtherMetadata))
         let expected = try #require(try chain.record(of: event("d", id: 7, note: "old")))
-        #expect(layout.canConstructDeletions)
-        #expect(layout.deletion(after: last).first?.value.value == expected.value.value)
+        let deletion = try #require(layout.deletion(after: last)?.first)
+        #expect(try chain.encodeAndDecode(deletion).value.value == expected.value.value)
     }
 
     @Test(arguments: [
@@ -161,7 +161,28 @@ struct RecordLayoutTests {
     func `a repair constructs no deletion that would contain the values of the sample row`(
         transforms: [String]
     ) throws {
-        #expect(try !Chain(transforms).layout().canConstructDeletions)
+        let chain = try Chain(transforms)
+        let last = try #require(try chain.record(of: event("c", id: 7)))
+        #expect(try chain.layout().deletion(after: last) == nil)
+    }
+
+    @Test func `a decoded row regains its types, and a missing column becomes null or zero`() {
+        let amount = SchemaBuilder(logical: .decimal(scale: 2)).build()
+        let schema = Schema.struct(
+            name: "Value",
+            [
+                "id": .int32, "amount": amount, "data": .bytes, "note": .optionalString,
+                "added": .int16,
+            ])
+        let decoded = Value.map([
+            MapEntry("id", .int64(7)), MapEntry("amount", .string("AQA=")),
+            MapEntry("data", .string("YQ==")), MapEntry("dropped", .boolean(true)),
+        ])
+        let expected: [Value] = [
+            .int32(7), .decimal(BigDecimal(unscaled: 256, scale: 2)), .bytes([97]), .null,
+            .int16(0),
+        ]
+        #expect(decoded.converted(to: schema).struct?.values == expected)
     }
 
     @Test
