@@ -7,6 +7,7 @@ import io
 import json
 import os
 import random
+import signal
 import struct
 import tempfile
 import threading
@@ -23,6 +24,7 @@ from support.cluster import PORT_BASE, Cluster, run
 from support.connect.databases import eventually
 from support.connect.standalone_worker import StandaloneWorker
 from support.console.console_client import ConsoleClient, code, start_console
+from support.console.console_data import produce
 
 SMALL_INTERNAL_TOPICS = {
     "offsets.topic.num.partitions": 2,
@@ -524,6 +526,35 @@ class Services(SingleNodeCase):
 
 
 class Failover(unittest.TestCase):
+    def test_no_total_omits_the_partition_of_a_leader_that_does_not_respond(self):
+        patient = {"broker_session_timeout_ms": 120_000, "replica_lag_time_max_ms": 120_000}
+        cluster = self.enterContext(Cluster(3, **patient)).start(120)
+        run(
+            "topics",
+            "--bootstrap-server",
+            cluster.bootstrap,
+            "--create",
+            "--topic",
+            "t",
+            "--replica-assignment",
+            "1,2,3",
+        )
+        produce(cluster, "t", [{"value": "x", "partition": partition} for partition in range(3)])
+        active = eventually(cluster.controller, "a controller")
+        console, frozen = ConsoleClient(cluster.http_port(active)), active % 3 + 1
+
+        def totals(listed):
+            (topic,) = (topic for topic in listed["topics"] if topic["name"] == "t")
+            return [topic[name] for name in ("records", "size", "recordsPerSecond")]
+
+        console.wait("topics", lambda listed: totals(listed)[0] == 3 and None not in totals(listed))
+        cluster.nodes[frozen].process.send_signal(signal.SIGSTOP)
+        self.addCleanup(cluster.nodes[frozen].process.send_signal, signal.SIGCONT)
+        console.wait("topics", lambda listed: listed["sampledAt"] and totals(listed) == [None] * 3)
+        self.assertIsNone(console.wait("topic", bool, name="t")["records"])
+        self.assertIsNone(console.wait("cluster", bool)["history"]["recordsPerSecond"][-1])
+        self.assertEqual(console.wait("groups", bool)["silentBrokers"], [frozen])
+
     def test_the_timeline_explains_a_failover_that_happened_before_the_console_was_opened(self):
         cluster = self.enterContext(Cluster(3, auto_leader_rebalance_enable="false")).start(120)
         cluster.create_topic("t", 6)

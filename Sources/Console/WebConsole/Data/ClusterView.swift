@@ -14,7 +14,7 @@ final class ClusterView: Sendable {
     let reader: Admin
     let topology: CachedValue<Topology>
     let quorum: CachedValue<QuorumDescription>
-    let groups: CachedValue<[ListedGroup]>
+    let groups: CachedValue<GroupList>
     /// The `min.insync.replicas` of each under-replicated topic whose configuration the user may describe.
     let minInSync: CachedValue<[Identifier: Int]>
     let sampler: UsageSampler
@@ -65,7 +65,7 @@ final class ClusterView: Sendable {
             return quorum
         }
         groups = CachedValue(maxAge: .seconds(1)) { () throws(ClientError) in
-            try await ListedGroup.load(try await topology.value(), using: reader)
+            try await GroupList.load(try await topology.value(), using: reader)
         }
         minInSync = CachedValue(maxAge: .seconds(2)) { () throws(ClientError) in
             let topics = try await topology.value().topics.filter {

@@ -29,7 +29,7 @@ extension APICall {
                 "leaders": broker.leaderCount,
                 "replicas": broker.replicaCount, "outOfSync": broker.outOfSyncCount,
                 "size": sample?.sizes.ofBrokers[broker.id],
-                "recordsPerSecond": sample.map { $0.brokerRates[broker.id] ?? 0 },
+                "recordsPerSecond": sample?.brokerRates[broker.id],
             ])
         }
         let totals = object([
@@ -105,9 +105,10 @@ extension APICall {
         let points = Array(history.points.dropFirst())
         return object([
             "times": points.map(\.time),
-            "recordsPerSecond": points.map { rate($0)?.recordsPerSecond ?? 0 },
+            "recordsPerSecond": points.map { (rate($0) ?? Throughput()).recordsPerSecond },
             "bytesPerSecond": points.map { point -> Double? in
-                point.cluster.bytesPerSecond == nil ? nil : rate(point)?.bytesPerSecond ?? 0
+                point.cluster.bytesPerSecond == nil
+                    ? nil : (rate(point) ?? Throughput()).bytesPerSecond
             },
         ])
     }

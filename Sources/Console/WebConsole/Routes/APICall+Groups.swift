@@ -21,7 +21,7 @@ extension APICall {
         let listed = try await view.groups.value()
         let topology = try await view.topology.value()
         let sample = await view.sampler.latestUsageSample().sample
-        let groups = listed.map(\.listing).map { listing in
+        let groups = listed.groups.map(\.listing).map { listing in
             let state = sample?.groups[listing.id]
             return object([
                 "id": listing.id, "type": Self.groupType(of: listing),
@@ -31,7 +31,9 @@ extension APICall {
                 "lagSeconds": state?.lagSeconds,
             ])
         }
-        return object(["groups": groups, "sampledAt": sample?.time])
+        return object([
+            "groups": groups, "silentBrokers": listed.silentBrokers, "sampledAt": sample?.time,
+        ])
     }
 
     private static func groupType(of listing: GroupListing) -> String {
@@ -40,7 +42,7 @@ extension APICall {
 
     /// Returns the group's type from the cached ListGroups result, or from its coordinator if it is not cached.
     func type(ofGroup id: Identifier) async throws -> String {
-        if let found = try await view.groups.value().first(where: { $0.listing.id == id }) {
+        if let found = try await view.groups.value().groups.first(where: { $0.listing.id == id }) {
             return Self.groupType(of: found.listing)
         }
         return try await admin.describeGroup(id).isClassic ? "Classic" : "Consumer"
@@ -87,7 +89,8 @@ extension APICall {
             type == "Share"
             ? try await admin.listShareGroupOffsets(id).compactMapValues(\.lag) : [:]
         let lags = lag.byPartition.merging(shareLags.filter { $0.value >= 0 }) { $1 }
-        let total = lags.isEmpty ? nil : lags.values.reduce(Int64(0)) { $0.addingSaturating($1) }
+        let counted = committed.map(\.partition).filter(ends.covers)
+        let total = counted.isEmpty ? nil : counted.map { lags[$0] }.total
         let offsets = partitions.map { partition in
             partition.jsonValue.adding([
                 "committed": positions[partition], "endOffset": ends[partition],
@@ -100,7 +103,7 @@ extension APICall {
         return object([
             "id": id, "type": type, "state": group.state, "assignor": group.assignor,
             "epoch": group.epoch, "coordinator": group.coordinator, "lag": total,
-            "lagSeconds": total == 0 ? 0 : ages.values.max(),
+            "lagSeconds": total.flatMap { $0 == 0 ? 0 : ages.values.max() },
             "members": group.members.map(\.json),
             "offsets": offsets, "history": await lagHistory(of: id),
             "rebalances": rebalances, "streams": group.streams,

@@ -91,7 +91,7 @@ extension APICall {
     private func visibleGroups() async -> [Identifier: GroupListing] {
         let listed = await view.groups.value(
             waitingAtMost: .milliseconds(300), staleMax: .seconds(30))
-        return Dictionary((listed ?? []).map { ($0.listing.id, $0.listing) }) { $1 }
+        return Dictionary((listed?.groups ?? []).map { ($0.listing.id, $0.listing) }) { $1 }
     }
 
     func createTopic() async throws {

@@ -131,4 +131,25 @@ struct LagTests {
         #expect(measured.total == lag)
         #expect(measured.behind.first?.offset == firstUnconsumed)
     }
+
+    @Test func `a total is unknown until the leaders of all partitions have responded`() {
+        let replica = Topology.Partition(leader: 1, leaderEpoch: 0, replicas: [1], isr: [1])
+        let topic = Topology.Topic(
+            name: "t", id: topicID, isInternal: false, partitions: [replica, replica])
+        var (starts, ends) = (PerPartitionNumbers(of: [topic]), PerPartitionNumbers(of: [topic]))
+        (starts["t", 0], starts["t", 1], ends["t", 0]) = (10, 10, 50)
+        let committed: [(partition: TopicPartition, offset: Int64)] = [
+            (partition, 20), (TopicPartition("t", 1), 20), (TopicPartition("deleted", 0), 20),
+        ]
+        func totals() -> [Int64?] {
+            [
+                ends.sum(of: "t"), ends.increase(of: "t", since: starts),
+                GroupLag(committed, starts: starts, ends: ends).total,
+            ]
+        }
+        #expect(totals() == [nil, nil, nil])
+        ends["t", 1] = 30
+        #expect(totals() == [80, 60, 40])
+        #expect((Throughput() + Throughput(recordsPerSecond: nil)).recordsPerSecond == nil)
+    }
 }

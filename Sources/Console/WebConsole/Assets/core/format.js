@@ -86,7 +86,8 @@ export const words = withDashIfUnknown((constant) => {
   return text.charAt(0).toUpperCase() + text.slice(1);
 });
 
-/** Returns the sum of `value(item)` over all items. Unknown values count as zero. */
+/** Returns the sum of `value(item)` over all items. The sum is unknown (null) if any value is unknown. */
 export function sum(items, value) {
-  return items.reduce((total, item) => total + (value(item) ?? 0), 0);
+  const values = items.map((item) => value(item) ?? null);
+  return values.includes(null) ? null : values.reduce((total, each) => total + each, 0);
 }

@@ -34,20 +34,34 @@ struct PerPartitionNumbers: Sendable {
         self[partition.topic, partition.partition]
     }
 
-    /// Returns the sum of a topic's known values, or nil if no value is known.
-    func sum(of topic: Identifier) -> Int64? {
-        let known = values[topic, default: []].filter { (value: Int64) in value >= 0 }
-        return known.isEmpty ? nil : known.reduce(0) { $0.addingSaturating($1) }
+    /// Returns true if the partition belongs to one of the topics, even if its value is unknown.
+    func covers(_ partition: TopicPartition) -> Bool {
+        values[partition.topic]?.indices.contains(Int(partition.partition)) == true
     }
 
-    /// Returns the total increase of a topic's values since `earlier`, or nil if no partition has a value in both.
+    /// Returns the sum of a topic's values, or nil if any value is unknown.
+    func sum(of topic: Identifier) -> Int64? {
+        values[topic]?.map { $0 < 0 ? nil : $0 }.total
+    }
+
+    /// Returns the total increase of a topic's values since `earlier`, or nil if any value is unknown.
     func increase(of topic: Identifier, since earlier: PerPartitionNumbers) -> Int64? {
-        var sum: Int64?
-        for (new, old) in zip(values[topic] ?? [], earlier.values[topic] ?? [])
-        where new >= 0 && old >= 0 {
-            sum = (sum ?? 0).addingSaturating(max(0, new - old))
-        }
-        return sum
+        values[topic]?.indices.map {
+            increase(of: TopicPartition(topic, Int32($0)), since: earlier)
+        }.total
+    }
+
+    func increase(of partition: TopicPartition, since earlier: PerPartitionNumbers) -> Int64? {
+        guard let new = self[partition], let old = earlier[partition] else { return nil }
+        return max(0, new - old)
+    }
+}
+
+extension [Int64?] {
+    /// The sum of these non-negative numbers, or nil if any number is unknown. A sum over only the partitions that
+    /// responded would look like the real total.
+    var total: Int64? {
+        reduce(Int64?(0)) { sum, number in number.flatMap { sum?.addingSaturating($0) } }
     }
 }
 

@@ -9,7 +9,7 @@ internal import WireMessages
 struct ReplicaSizes: Sendable {
     /// The size of each partition on its leader.
     private(set) var ofLeaders: PerPartitionNumbers
-    /// The total size of the replicas on each broker that responded.
+    /// The total size of the replicas on each broker that has described all of its log directories.
     private(set) var ofBrokers: [Int32: Int64] = [:]
 
     /// Describes the log directories of all brokers. All sizes are unknown if the user may not describe the cluster.
@@ -33,7 +33,9 @@ struct ReplicaSizes: Sendable {
                     sizes.ofLeaders[topic.name, replica.partitionIndex] = replica.partitionSize
                 }
             }
-            sizes.ofBrokers[broker.rawValue] = total
+            if response.errorCode == .none, response.results.allSatisfy({ $0.errorCode == .none }) {
+                sizes.ofBrokers[broker.rawValue] = total
+            }
         }
         return sizes
     }

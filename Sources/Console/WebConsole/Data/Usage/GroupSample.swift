@@ -10,13 +10,21 @@ internal import WireMessages
 struct ListedGroup: Sendable {
     let listing: GroupListing
     let coordinator: BrokerID
+}
 
-    /// Lists the groups that the user may describe, sorted by ID. The groups of a failed broker are missing.
+/// The groups that the user may describe.
+struct GroupList: Sendable {
+    /// The groups, sorted by ID.
+    let groups: [ListedGroup]
+    /// The running brokers that have not responded. Their groups are missing.
+    let silentBrokers: [BrokerID]
+
+    /// Lists the groups of all running brokers.
     ///
     /// - Throws: The first error, if no broker responded.
     static func load(
         _ topology: Topology, using admin: Admin
-    ) async throws(ClientError) -> [ListedGroup] {
+    ) async throws(ClientError) -> GroupList {
         let responses = await concurrently(topology.upBrokers) { broker throws(ClientError) in
             try await admin.listGroups(on: broker)
         }
@@ -29,7 +37,9 @@ struct ListedGroup: Sendable {
                 groups[listing.id] = ListedGroup(listing: listing, coordinator: broker)
             }
         }
-        return groups.values.sorted { $0.listing.id < $1.listing.id }
+        return GroupList(
+            groups: groups.values.sorted { $0.listing.id < $1.listing.id },
+            silentBrokers: responses.filter { $0.result.value == nil }.map(\.input).sorted())
     }
 }
 
@@ -49,8 +59,6 @@ struct GroupSample: Sendable {
     var rebalances: [GroupHistory.Rebalance] = []
     /// The total lag in records, or nil if it is unknown.
     var lag: Int64?
-    /// True if `lag` is known and no partition was omitted from the lag because its end offset is unknown.
-    var isLagComplete = false
     /// The age in seconds of the oldest unconsumed record among the sampled partitions, or nil if it is unknown.
     var lagSeconds: Double?
 
@@ -108,8 +116,8 @@ struct GroupSample: Sendable {
         committed = offsets.compactMap { partition, offset in
             offset.start.map { (partition, $0.rawValue) }
         }
-        let lags = offsets.values.compactMap(\.lag).filter { $0 >= 0 }
-        if !lags.isEmpty { lag = lags.reduce(0) { $0.addingSaturating($1) } }
+        let lags = offsets.values.filter { $0.start?.rawValue ?? -1 >= 0 }.map(\.lag)
+        if !lags.isEmpty { lag = lags.map { $0.flatMap { $0 < 0 ? nil : $0 } }.total }
     }
 
     private static func addCommittedOffsets(

@@ -28,20 +28,14 @@ struct UsageHistory: Sendable {
     private(set) var points: [Point] = []
 
     mutating func append(_ sample: UsageSample) {
-        var cluster = Throughput()
-        for rate in sample.throughput.values {
-            cluster.recordsPerSecond += rate.recordsPerSecond
-            if let bytes = rate.bytesPerSecond {
-                cluster.bytesPerSecond = (cluster.bytesPerSecond ?? 0) + bytes
-            }
-        }
+        let cluster = sample.throughput.values.reduce(Throughput(), +)
         append(
             Point(
                 time: sample.time, cluster: cluster,
-                topics: sample.throughput.filter { $0.value.recordsPerSecond > 0 },
+                topics: sample.throughput.filter { $0.value.recordsPerSecond != 0 },
                 groups: sample.groups.compactMapValues { group in
                     group.lag.flatMap { $0 > 0 ? ($0, group.lagSeconds) : nil }
-                }, measuredGroups: Set(sample.groups.filter(\.value.isLagComplete).keys)))
+                }, measuredGroups: Set(sample.groups.filter { $0.value.lag != nil }.keys)))
     }
 
     mutating func append(_ point: Point) {

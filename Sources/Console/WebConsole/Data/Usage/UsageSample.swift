@@ -4,10 +4,19 @@ internal import Model
 internal import Platform
 
 /// The rate at which records are appended to a topic, to a broker's partitions, or to the whole cluster.
+/// A rate is nil if the leader of any partition has not responded.
 struct Throughput: Hashable, Sendable {
-    var recordsPerSecond = 0.0
-    /// The growth rate of the leaders' logs, or nil if the user may not describe log directories.
-    var bytesPerSecond: Double?
+    var recordsPerSecond: Double? = 0
+    /// The growth rate of the leaders' logs. It is also nil if the user may not describe log directories.
+    var bytesPerSecond: Double? = 0
+
+    static func + (first: Throughput, second: Throughput) -> Throughput {
+        func add(_ rate: KeyPath<Throughput, Double?>) -> Double? {
+            first[keyPath: rate].flatMap { sum in second[keyPath: rate].map { sum + $0 } }
+        }
+        return Throughput(
+            recordsPerSecond: add(\.recordsPerSecond), bytesPerSecond: add(\.bytesPerSecond))
+    }
 }
 
 /// The offsets, sizes, throughput and consumer lag of a cluster at one time.
@@ -61,20 +70,25 @@ struct UsageSample: Sendable {
 
     private mutating func addThroughput(since previous: UsageSample, _ topology: Topology) {
         let seconds = Double(max(1, (instant - previous.instant).inMilliseconds)) / 1000
+        var appended: [Int32: [Int64?]] = [:]
         for topic in topology.topics {
-            guard let records = ends.increase(of: topic.name, since: previous.ends) else {
-                continue
+            var (records, bytes): ([Int64?], [Int64?]) = ([], [])
+            // A partition without a leader receives no records, and a new partition counts from the next sample on.
+            for (number, partition) in topic.partitions.enumerated() where partition.leader >= 0 {
+                let name = TopicPartition(topic.name, Int32(number))
+                guard previous.ends.covers(name) else { continue }
+                let count = ends.increase(of: name, since: previous.ends)
+                records.append(count)
+                bytes.append(sizes.ofLeaders.increase(of: name, since: previous.sizes.ofLeaders))
+                appended[partition.leader, default: []].append(count)
             }
-            let bytes = sizes.ofLeaders.increase(of: topic.name, since: previous.sizes.ofLeaders)
             throughput[topic.name] = Throughput(
-                recordsPerSecond: Double(records) / seconds,
-                bytesPerSecond: bytes.map { Double($0) / seconds })
-            guard records > 0 else { continue }
-            for (number, partition) in topic.partitions.enumerated() {
-                guard let new = ends[topic.name, Int32(number)],
-                    let old = previous.ends[topic.name, Int32(number)]
-                else { continue }
-                brokerRates[partition.leader, default: 0] += Double(max(0, new - old)) / seconds
+                recordsPerSecond: records.total.map { Double($0) / seconds },
+                bytesPerSecond: bytes.total.map { Double($0) / seconds })
+        }
+        for broker in topology.brokers {
+            brokerRates[broker.id] = appended[broker.id, default: []].total.map {
+                Double($0) / seconds
             }
         }
     }
@@ -102,17 +116,12 @@ struct UsageSample: Sendable {
             guard var group = groups[ids[index]] else { continue }
             let lag = GroupLag(group.committed, starts: starts, ends: ends)
             group.lag = group.lag ?? lag.total
-            group.isLagComplete =
-                group.lag != nil
-                && group.committed.allSatisfy {
-                    ends[$0.partition] != nil || topology[$0.partition.topic] == nil
-                }
             let mayFetchTimestamps =
                 await ages.fetchCount < lastFetch && SystemClock.monotonic() < deadline
             if mayFetchTimestamps { nextLookUp = index + 1 }
             if group.lag == 0 {
                 group.lagSeconds = 0
-            } else {
+            } else if group.lag != nil {
                 let found = await ages.lookUpRecordAges(
                     at: lag.behind, in: topology, fetchesMax: mayFetchTimestamps ? share : 0,
                     until: deadline)
@@ -129,7 +138,8 @@ struct GroupLag: Sendable {
     private(set) var byPartition: [TopicPartition: Int64] = [:]
     /// The first unconsumed offset of each lagging partition, in descending order of lag.
     private(set) var behind: [(partition: TopicPartition, offset: Int64)] = []
-    /// The group's total lag, or nil if the lag of no partition is known.
+    /// The group's total lag, or nil if the group has no offsets or the end offset of any partition is unknown.
+    /// The total omits the topics that were deleted or that the user may not describe.
     private(set) var total: Int64?
 
     init(
@@ -137,14 +147,16 @@ struct GroupLag: Sendable {
         ends: PerPartitionNumbers
     ) {
         var lagging: [(lag: Int64, partition: TopicPartition, offset: Int64)] = []
-        for (partition, offset) in committed where offset >= 0 {
+        let counted = committed.filter { $0.offset >= 0 && ends.covers($0.partition) }
+        for (partition, offset) in counted {
             guard let end = ends[partition] else { continue }
             let lag = max(0, end - offset)
             byPartition[partition] = lag
-            total = (total ?? 0).addingSaturating(lag)
             // Retention may have deleted the record at the committed offset.
             if lag > 0 { lagging.append((lag, partition, max(offset, starts[partition] ?? 0))) }
         }
+        total =
+            counted.isEmpty ? nil : counted.map { [byPartition] in byPartition[$0.partition] }.total
         behind = lagging.sorted { $0.lag > $1.lag }.map { ($0.partition, $0.offset) }
     }
 }

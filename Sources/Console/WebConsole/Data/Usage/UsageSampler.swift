@@ -16,7 +16,7 @@ actor UsageSampler {
 
     private let admin: Admin
     private let topology: CachedValue<Topology>
-    private let groups: CachedValue<[ListedGroup]>
+    private let groups: CachedValue<GroupList>
     nonisolated let ages: RecordTimestampCache
     private var latest: UsageSample?
     private var history = UsageHistory()
@@ -26,7 +26,7 @@ actor UsageSampler {
 
     init(
         _ admin: Admin, ages: RecordTimestampCache, topology: CachedValue<Topology>,
-        groups: CachedValue<[ListedGroup]>
+        groups: CachedValue<GroupList>
     ) {
         (self.admin, self.topology, self.groups) = (admin, topology, groups)
         self.ages = ages
@@ -74,7 +74,7 @@ actor UsageSampler {
         do {
             // List the groups before loading the topology. A broker that has just failed delays the group listing, so
             // the topology that is loaded afterwards already omits that broker.
-            let listed = try await groups.value()
+            let listed = try await groups.value().groups
             let topology = try await topology.value()
             let sample = await UsageSample.load(topology, listed, after: latest, using: admin, ages)
             latest = sample

@@ -29,12 +29,13 @@ export default function brokerPage(id) {
 
 function brokerPageContent(broker) {
   const details = !isUnavailable(broker) && poll('broker', { id: broker.id }, 10);
+  const size = details.data && sum(details.data.logDirs, (row) => (row.error ? null : row.size));
   return [
     statisticsRow([
       { label: 'Leaders', value: count(broker.leaders) },
       { label: 'Replicas', value: count(broker.replicas) },
       { label: 'Out of sync', value: count(broker.outOfSync), tone: broker.outOfSync > 0 && 'warning' },
-      { label: 'Size on disk', value: details.data && bytes(sum(details.data.logDirs, (row) => row.size)) },
+      { label: 'Size on disk', value: bytes(size) },
     ]),
     details
       ? whenLoaded(details, ({ logDirs, configs }) => [

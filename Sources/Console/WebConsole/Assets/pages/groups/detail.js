@@ -91,7 +91,8 @@ function offsetTable({ type, offsets }) {
 }
 
 function memberTable({ type, members, offsets }) {
-  const offsetsByMember = Map.groupBy(offsets, (row) => row.member);
+  const committed = offsets.filter((row) => row.committed !== null);
+  const offsetsByMember = Map.groupBy(committed, (row) => row.member);
   const assignment = (member) =>
     member.partitions.map(({ topic, partitions }) =>
       h('span.value', topicLink(topic), ' ', h('span.muted', partitions.join(', '))),

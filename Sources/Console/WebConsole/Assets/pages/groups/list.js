@@ -6,14 +6,14 @@ import { poll } from '../../core/resource.js';
 import { param, setParams } from '../../core/router.js';
 import { select } from '../../ui/fields.js';
 import { card, firstOf, groupLink, pageHeader, statisticsRow, topicLink } from '../../ui/layout.js';
-import { bar, emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js';
+import { bar, emptyState, notice, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 
 export default function groupsPage() {
   return [pageHeader({ title: 'Groups' }), whenLoaded(poll('groups', {}, 3), groupListContent)];
 }
 
-function groupListContent({ groups, sampledAt }) {
+function groupListContent({ groups, silentBrokers, sampledAt }) {
   const filter = (name, label) =>
     select(
       [
@@ -27,12 +27,16 @@ function groupListContent({ groups, sampledAt }) {
     );
   const rows = groups.filter((group) => ['state', 'type'].every((name) => !param(name) || group[name] === param(name)));
   const rebalancing = groups.filter(({ state }) => /rebalance|assigning|reconciling/i.test(state)).length;
+  // A group that was described and has no offsets has no lag. The lag of any other group must be known.
+  const readers = groups.filter(({ members, topics }) => members === null || topics.length > 0);
+  const lag = sampledAt && silentBrokers.length === 0 ? sum(readers, (group) => group.lag) : null;
   return [
+    silentBrokers.map((id) => notice('warning', `Broker ${id} does not respond, so its groups are missing.`)),
     statisticsRow([
       { label: 'Groups', value: count(groups.length) },
       { label: 'Rebalancing', value: count(rebalancing), tone: rebalancing > 0 && 'warning' },
-      { label: 'Total lag', value: sampledAt && count(sum(groups, (group) => group.lag)), note: 'records' },
-      { label: 'Longest lag', value: sampledAt && seconds(highestValue(groups, 'lagSeconds')) },
+      { label: 'Total lag', value: count(lag), note: 'records' },
+      { label: 'Longest lag', value: lag === null ? null : seconds(highestValue(groups, 'lagSeconds')) },
     ]),
     card(
       {},

@@ -1,7 +1,7 @@
 // The remote size, the upload lag and the errors of a tiered topic, for the topic's page.
 
 import { h } from '../../core/dom.js';
-import { bytes } from '../../core/format.js';
+import { bytes, sum } from '../../core/format.js';
 import { notice } from '../../ui/status.js';
 import { numberColumn } from '../../ui/table.js';
 
@@ -23,11 +23,7 @@ const PROBLEMS = {
 
 export const isTiered = (partitions) => partitions.some(({ remoteLog }) => remoteLog);
 
-/** Returns the sum of a figure, or null if the figure of any partition is unknown. */
-function total(partitions, name) {
-  const values = partitions.map(({ remoteLog }) => remoteLog?.[name]);
-  return values.every(Number.isFinite) ? values.reduce((sum, value) => sum + value, 0) : null;
-}
+const total = (partitions, name) => sum(partitions, ({ remoteLog }) => remoteLog?.[name]);
 
 export const remoteStatistics = (partitions) =>
   isTiered(partitions) ? FIGURES.map(([label, name]) => ({ label, value: bytes(total(partitions, name)) })) : [];
