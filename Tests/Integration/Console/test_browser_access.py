@@ -8,6 +8,8 @@ from support.schemas.schema_registry import Rest, record_schema, wait_until
 from support.security.certificates import encrypt
 from support.security.logins import PASSWORDS, LoginCluster
 
+TOPIC_ACTIONS = "Delete", "Empty", "Protect", "Add partitions", "Produce", "Reassign partition 0"
+
 
 class Login(BrowserTestCase):
     """Ann is a super user. Bob may only read the topic `public`."""
@@ -64,24 +66,58 @@ class Login(BrowserTestCase):
         self.browser.driver.execute_cdp_cmd("Network.clearBrowserCookies", {})
         self.browser.shows("Your session has ended")
 
-    def test_a_console_user_can_see_and_change_only_the_resources_that_the_acls_allow(self):
+    def offered(self, *names):
+        return [name for name in names if self.browser.find(name)]
+
+    def assert_no_warning(self):
+        self.assertEqual(self.browser.text(".notice"), "")
+        self.assertNotRegex(self.browser.text(), r"[A-Z]+_[A-Z]+_FAILED")
+
+    def grant_bob(self, operation, *resource):
+        rule = "--allow-principal", "User:bob", "--operation", operation, *resource
+        self.cluster.tool("acls", "--add", *rule)
+        self.addCleanup(self.cluster.tool, "acls", "--remove", "--force", *rule)
+
+    def test_a_user_with_one_read_acl_sees_that_topic_without_warnings_and_is_offered_no_change(self):
         browser = self.browser
         self.open(self.cluster)
         self.log_in("bob")
         browser.shows("Broker 1", ".map")
+        browser.shows("public", "[aria-label='Your topics']")
+        browser.shows("None", "[aria-label='Your groups']")
+        bob = ConsoleClient(self.cluster.http_port(1)).log_in("bob", PASSWORDS["bob"])
+        self.assertEqual(bob.get("status")["problems"], [])
+        self.assert_no_warning()
+        self.assertEqual(self.offered("Elect preferred leaders", "Doctor", "ACLs", "Quotas", "Topics"), ["Topics"])
         browser.go("topics")
         browser.shows_column("topics", "Name", ["public"])
+        self.assertEqual(self.offered("Create topic"), [])
         browser.click("public")
-        browser.click("Delete")
-        browser.fill({"Type public to confirm": "public"})
-        browser.click("Delete topic")
-        self.assertRegex(browser.element("dialog [role=alert]").text, r"(?i)authoriz|ACL")
-        self.assertIn("public", self.cluster.tool("topics", "--list").stdout)
-        for path, query in (["topics", "public"], {"tab": "configuration"}), (["acls"], {}), (["users"], {}):
-            browser.go(*path, **query)
+        browser.row("partitions", {"Leader": "Broker 1"})
+        self.assertEqual(self.offered("Records", *TOPIC_ACTIONS, "Configuration", "Diagnosis"), ["Records"])
+        self.assert_no_warning()
+        for path in ["acls"], ["users"], ["doctor"], ["reassignments"], ["brokers", 1], ["topics", "secret"]:
+            browser.go(*path)
             browser.shows("You do not have permission")
-        browser.go("reassignments")
-        browser.shows("The balancer cannot be shown. The request requires the Describe and DescribeConfigs")
+            self.assertNotRegex(browser.text(), r"[A-Z]+_[A-Z]+_FAILED")
+            self.assertEqual(self.offered("Add ACL", "Add user", "Reassign a partition"), [])
+
+    def test_an_action_appears_when_an_acl_allows_it(self):
+        browser = self.browser
+        reset = "--reset-offsets", "--group", "readers", "--topic", "public", "--to-earliest", "--execute"
+        self.cluster.tool("consumer-groups", *reset)
+        self.grant_bob("Describe", "--group", "readers")
+        self.open(self.cluster)
+        self.log_in("bob")
+        browser.click("readers")
+        browser.row("offsets", {"Topic": "public"})
+        self.assertEqual(self.offered("Delete", "Reset offsets"), [])
+        self.grant_bob("Read", "--group", "readers")
+        browser.until("the reset", lambda: self.offered("Delete", "Reset offsets") == ["Reset offsets"])
+        browser.go("topics", "public")
+        for operation, actions in ("Write", ["Produce"]), ("Delete", ["Delete", "Empty", "Produce"]):
+            self.grant_bob(operation, "--topic", "public")
+            browser.until(actions, lambda actions=actions: self.offered(*TOPIC_ACTIONS) == actions)
 
     def test_a_user_can_add_and_delete_an_acl_on_the_acls_page(self):
         browser = self.browser

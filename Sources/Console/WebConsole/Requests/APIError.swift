@@ -36,6 +36,13 @@ struct APIError: Error {
         }
     }
 
+    /// The type of the resource to which each authorization error refers.
+    private static let deniedResources: [ErrorCode: String] = [
+        .topicAuthorizationFailed: "topic", .groupAuthorizationFailed: "group",
+        .clusterAuthorizationFailed: "cluster",
+        .transactionalIdAuthorizationFailed: "transactional ID",
+    ]
+
     let code: Code
     let message: String
     /// The text that the parameter `confirm` must contain, for the error `confirmation_required`.
@@ -53,7 +60,20 @@ struct APIError: Error {
         case let error as APIError: self = error
         case let rejection as HTTPRejection: self.init(rejection: rejection)
         case let error as ClientError:
-            self.init(Self.apiErrorCode(of: error), Self.formattedAsSentence("\(error)"))
+            if case .rejected(let code, let message) = error,
+                let resource = Self.deniedResources[code]
+            {
+                // A broker's standard message adds nothing to the first sentence.
+                let detail = message.flatMap {
+                    $0.lowercased().contains("authorization failed") ? nil : $0
+                }
+                self.init(
+                    .forbidden,
+                    "Your ACLs do not allow this operation on the \(resource)."
+                        + (detail.map { " " + Self.formattedAsSentence($0) } ?? ""))
+            } else {
+                self.init(Self.apiErrorCode(of: error), Self.formattedAsSentence("\(error)"))
+            }
         default: self.init(.unavailable, Self.formattedAsSentence("\(error)"))
         }
     }
@@ -76,9 +96,6 @@ struct APIError: Error {
         case .recordTooLarge, .encodingFailed, .unsupportedVersion: .invalidRequest
         case .rejected(let code, _):
             switch code {
-            case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed,
-                .transactionalIdAuthorizationFailed:
-                .forbidden
             case .unknownTopicOrPartition, .groupIdNotFound, .transactionalIdNotFound,
                 .resourceNotFound:
                 .notFound

@@ -62,6 +62,16 @@ extension APICall {
         ])
     }
 
+    /// Returns the permissions from which the pages decide which sections and actions to offer.
+    func describePermissions() async throws -> JSONValue {
+        let topology = try await view.topology.value()
+        return object([
+            "cluster": topology.clusterPermissions.operationNames,
+            "anyTopic": topology.topics.reduce(Permissions()) { $0.union($1.permissions) }
+                .operationNames,
+        ])
+    }
+
     private static func metadataStatusJSON(of observed: MonitoredBrokers) -> JSONValue {
         object([
             "ageMs": observed.metadataAge?.inMilliseconds, "isStale": observed.isMetadataStale,
@@ -186,8 +196,14 @@ extension APICall {
     /// Returns the overall health and the problems that `martlet status` reports. The result also lists the partitions
     /// whose records are lost, missing, corrupt or set aside. A record is set aside if a broker has removed it from the
     /// log, but keeps it on disk for an operator.
+    ///
+    /// The checks need the Describe permission on the cluster. Any other user gets the verdict `unverified` without
+    /// problems, because the checks would only report their own denied requests.
     func describeStatus() async throws -> JSONValue {
-        let findings = try Self.findings(of: try await identity.health.value())
+        // A topology that cannot be loaded is a problem that the checks explain.
+        let topology = await view.topology.value(waitingAtMost: .seconds(1), staleMax: .hours(1))
+        let isDenied = topology?.allowsOnCluster(.describe) == false
+        let findings = isDenied ? [] : try Self.findings(of: try await identity.health.value())
         let problems = findings.filter { $0.severity > .note }
         let losses = problems.filter {
             $0.isOf(.lostRecords, .missingRecords, .corruptRecords, .setAside)
@@ -196,7 +212,8 @@ extension APICall {
             loss.partitions.map { $0.jsonValue.adding(["check": loss.check]) }
         }
         return object([
-            "health": HealthVerdict(findings).rawValue, "problems": problems.map(Self.findingJSON),
+            "health": (isDenied ? HealthVerdict.unverified : HealthVerdict(findings)).rawValue,
+            "problems": problems.map(Self.findingJSON),
             "recordLosses": partitions,
             "hasUnlistedRecordLosses": losses.contains { $0.broker != nil },
         ])

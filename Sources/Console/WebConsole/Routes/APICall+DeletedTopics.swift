@@ -11,6 +11,8 @@ extension APICall {
     func listDeletedTopics() async throws -> JSONValue {
         let deleted = try await admin.listDeletedTopics()
         let remoteSizes = await view.reader.remoteSizes(ofDeletedTopics: deleted.map(\.id))
+        let permissions = try await Permissions.onTopics(
+            Set(deleted.map(\.name)).sorted(), using: admin)
         let topics = deleted.map { topic in
             object([
                 "name": topic.name, "id": topic.id.description, "deletedAt": topic.deletedAt,
@@ -18,6 +20,7 @@ extension APICall {
                 "size": topic.size, "remoteSize": remoteSizes[topic.id],
                 "incompletePartitions": topic.incompletePartitions,
                 "restoring": topic.isRestoring,
+                "permissions": permissions[topic.name]?.operationNames ?? [],
             ])
         }
         return object(["topics": topics])

@@ -65,7 +65,9 @@ extension APICall {
         let id = try parameters.name("id")
         let type = try await type(ofGroup: id)
         let group = try await groupState(id, type: type)
-        let rebalances = try await recentRebalances(of: id, type: type, at: group.coordinator)
+        let membership = try await GroupSample.describeMembership(
+            [id], ofType: type, at: group.coordinator, admin
+        ).first
         let committed = try await committedOffsets(by: id, type: type)
         let topology = try await view.topology.value()
         // Ignore partitions that do not exist, because a classic group's leader can assign arbitrary partitions.
@@ -106,7 +108,9 @@ extension APICall {
             "lagSeconds": total.flatMap { $0 == 0 ? 0 : ages.values.max() },
             "members": group.members.map(\.json),
             "offsets": offsets, "history": await lagHistory(of: id),
-            "rebalances": rebalances, "streams": group.streams,
+            "rebalances": Self.rebalancesJSON(membership?.rebalances ?? []),
+            "streams": group.streams,
+            "permissions": membership?.permissions.operationNames ?? [],
         ])
     }
 
@@ -118,16 +122,10 @@ extension APICall {
         ])
     }
 
-    /// Returns the group's recent rebalances, newest first. Only Martlet reports them.
-    private func recentRebalances(of id: Identifier, type: String, at coordinator: BrokerID)
-        async throws
-        -> [JSONValue]
-    {
-        let group = try await GroupSample.describeMembership(
-            [id], ofType: type, at: coordinator, admin
-        ).first
+    /// Returns a group's recent rebalances, newest first. Only Martlet reports them.
+    private static func rebalancesJSON(_ rebalances: [GroupHistory.Rebalance]) -> [JSONValue] {
         func nilIfEmpty(_ id: Identifier) -> Identifier? { id.isEmpty ? nil : id }
-        return (group?.rebalances ?? []).reversed().map {
+        return rebalances.reversed().map {
             object([
                 "time": $0.beganMs, "durationMs": $0.tookMs, "cause": $0.cause,
                 "member": nilIfEmpty($0.memberID), "waitedFor": nilIfEmpty($0.waitedForMemberID),

@@ -3,7 +3,6 @@ internal import Model
 internal import RegistryClient
 internal import SchemaFormats
 internal import TextFormats
-internal import WireMessages
 
 extension APICall {
     private static let schemaBytesMax = 1 << 20
@@ -83,13 +82,7 @@ extension APICall {
         // Reload the user's permissions before a change, because no broker will authorize this request.
         await view.topology.invalidate()
         if try await view.topology.value().allowsOnCluster(.alter) { return }
-        if let name = Self.topicName(of: subject) {
-            var request = MetadataRequest(names: [name])
-            request.includeTopicAuthorizedOperations = true
-            let operations = try await admin.send(request).message.topics.first?
-                .topicAuthorizedOperations
-            if (operations ?? 0) & (1 << Int32(operation.rawValue)) != 0 { return }
-        }
+        if try await topicPermissions(of: subject).allows(operation) { return }
         throw APIError(
             .forbidden,
             "This change requires the \(permission) permission on the subject's topic, or Alter on the cluster."

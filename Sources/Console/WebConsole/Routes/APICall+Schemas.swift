@@ -29,6 +29,12 @@ extension APICall {
         }
     }
 
+    /// Returns the user's permissions on the topic of a subject, which are empty if the subject has no topic.
+    func topicPermissions(of subject: String) async throws -> Permissions {
+        guard let name = Self.topicName(of: subject) else { return Permissions() }
+        return try await Permissions.onTopics([name], using: admin)[name] ?? Permissions()
+    }
+
     /// Returns the parameter `subject`, if the user may see that subject.
     func visibleSubject(in parameters: Parameters) async throws -> String {
         let subject = try parameters.text("subject")
@@ -103,6 +109,7 @@ extension APICall {
                 object(["name": $0.name, "subject": $0.subject, "version": $0.version])
             },
             "against": against, "diff": diff,
+            "permissions": try await topicPermissions(of: subject).operationNames,
         ])
     }
 }

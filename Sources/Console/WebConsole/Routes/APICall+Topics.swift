@@ -71,6 +71,7 @@ extension APICall {
             "recordsPerSecond": rate?.recordsPerSecond, "bytesPerSecond": rate?.bytesPerSecond,
             "partitions": partitions, "configs": configs, "groups": groups,
             "history": Self.throughputChart(history) { $0.topics[name] },
+            "permissions": topic.permissions.operationNames,
         ])
     }
 

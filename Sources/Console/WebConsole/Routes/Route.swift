@@ -68,6 +68,7 @@ struct Route: Sendable {
         }
         router.add("GET", "/api/cluster", Route(effect: .read) { try await $0.describeCluster() })
         addGetRoute("health") { try await $0.describeClusterHealth() }
+        addGetRoute("permissions") { try await $0.describePermissions() }
         addGetRoute("timeline") { try await $0.listTimelineEvents() }
         addGetRoute("doctor") { try await $0.runDoctorChecks() }
         addGetRoute("status") { try await $0.describeStatus() }

@@ -17,6 +17,21 @@ export class ApiError extends Error {
 /** The latest response of `GET /api/session`. The object is empty until the first response arrives. */
 export const session = {};
 
+/**
+ * The latest response of `GET /api/permissions`. Its members are null while the cluster has not responded. The pages
+ * then offer everything, and the brokers decide.
+ */
+export const permissions = { cluster: null, anyTopic: null };
+
+/** True if the user's ACLs allow an operation, such as `ALTER`, on the cluster. */
+export const mayOnCluster = (operation) => permissions.cluster?.includes(operation) ?? true;
+
+/** True if the user's ACLs allow an operation on at least one existing topic. */
+export const mayOnAnyTopic = (operation) => permissions.anyTopic?.includes(operation) ?? true;
+
+/** True if the user's ACLs allow an operation on a topic or group that the API has described. */
+export const may = (operation, resource) => resource.permissions.includes(operation);
+
 export const needsLogin = () => session.loginRequired && !session.user;
 
 /** The state of the connection to the node. `lostAt` is the time at which the node stopped responding, or null. */

@@ -1,6 +1,6 @@
 // The page that lists the partition reassignments that are in progress.
 
-import { post } from '../core/api.js';
+import { mayOnCluster, post } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { UNKNOWN } from '../core/format.js';
 import { poll } from '../core/resource.js';
@@ -25,7 +25,7 @@ const COLUMNS = [
     (progress) =>
       progress === null ? UNKNOWN : h('span.with-bar', `${Math.floor(100 * progress)} %`, bar(progress, 1)),
   ),
-  { cell: (row) => button('Cancel', () => confirmCancellation(row), writes()) },
+  { cell: (row) => mayOnCluster('ALTER') && button('Cancel', () => confirmCancellation(row), writes()) },
 ];
 
 export default function reassignmentsPage() {
@@ -34,7 +34,9 @@ export default function reassignmentsPage() {
     pageHeader({
       title: 'Reassignments',
       description: 'Partitions whose replicas are moving between brokers.',
-      actions: button('Reassign a partition', () => openReassignment({}), writes({ symbol: 'move', kind: 'primary' })),
+      actions:
+        mayOnCluster('ALTER') &&
+        button('Reassign a partition', () => openReassignment({}), writes({ symbol: 'move', kind: 'primary' })),
     }),
     balancerStatus(status),
     card(

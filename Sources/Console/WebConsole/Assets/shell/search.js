@@ -5,7 +5,7 @@ import { poll } from '../core/resource.js';
 import { navigate } from '../core/router.js';
 import { closeDialog, openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
-import { SECTIONS } from './sections.js';
+import { offeredSections } from './sections.js';
 
 const RESULTS_MAX = 14;
 
@@ -15,7 +15,7 @@ function findSearchResults(text) {
   const needle = text.trim().toLowerCase();
   const position = (target) => target.label.toLowerCase().indexOf(needle);
   return [
-    ...SECTIONS.map(({ id, label, symbol }) => ({ label, symbol, kind: 'Page', path: [id] })),
+    ...offeredSections().map(({ id, label, symbol }) => ({ label, symbol, kind: 'Page', path: [id] })),
     ...topics.map(({ name }) => ({ label: name, symbol: 'topic', kind: 'Topic', path: ['topics', name] })),
     ...groups.map(({ id }) => ({ label: id, symbol: 'group', kind: 'Group', path: ['groups', id] })),
   ]

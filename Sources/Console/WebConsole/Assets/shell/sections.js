@@ -3,6 +3,8 @@
 // `list` and `detail` name the modules in ../pages for `#/ID` and `#/ID/NAME`. A module is loaded on first use, and its
 // default export describes the page.
 
+import { mayOnCluster } from '../core/api.js';
+
 export const SECTIONS = [
   { id: 'cluster', label: 'Overview', symbol: 'cluster', shortcut: 'o', heading: 'Cluster', list: 'cluster/overview' },
   { id: 'brokers', label: 'Brokers', symbol: 'broker', shortcut: 'b', list: 'brokers/list', detail: 'brokers/detail' },
@@ -35,3 +37,18 @@ export const SECTIONS = [
   { id: 'users', label: 'Users', symbol: 'user', shortcut: 'u', list: 'access/users' },
   { id: 'quotas', label: 'Quotas', symbol: 'gauge', shortcut: 'q', list: 'access/quotas' },
 ];
+
+/** The operation on the cluster without which a section has nothing to show. */
+const REQUIRED_OPERATIONS = {
+  doctor: 'DESCRIBE',
+  reassignments: 'DESCRIBE',
+  mirrors: 'DESCRIBE',
+  connectors: 'DESCRIBE_CONFIGS',
+  acls: 'DESCRIBE',
+  users: 'DESCRIBE',
+  quotas: 'DESCRIBE_CONFIGS',
+};
+
+/** Returns the sections that the user's ACLs allow. */
+export const offeredSections = () =>
+  SECTIONS.filter(({ id }) => !REQUIRED_OPERATIONS[id] || mayOnCluster(REQUIRED_OPERATIONS[id]));

@@ -1,24 +1,25 @@
 // The frame around every page: navigation, notices, dialogs and the choice between the login form and a page.
 
-import { loadSession, logOut, needsLogin, session } from '../core/api.js';
+import { loadSession, logOut, needsLogin, permissions, session } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { clock, duration } from '../core/format.js';
 import { health, isOwnBrokerUnavailable, silentSince, watchHealth } from '../core/health.js';
-import { live } from '../core/resource.js';
+import { live, poll } from '../core/resource.js';
 import { href, route } from '../core/router.js';
 import { currentTheme, toggleTheme } from '../core/theme.js';
 import { closeDialog, dialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { button, iconButton, navigationLink, pageHeader } from '../ui/layout.js';
-import { emptyState, notice, whenLoaded } from '../ui/status.js';
+import { emptyState, loading, notice, whenLoaded } from '../ui/status.js';
 import { toast, toasts } from '../ui/toast.js';
 import { loginPage } from './login.js';
 import { openSearch } from './search.js';
-import { SECTIONS } from './sections.js';
+import { offeredSections, SECTIONS } from './sections.js';
 import { openShortcutHelp } from './shortcuts.js';
 import { takeProviderResponse } from './single-sign-on.js';
 
 const SESSION_REFRESH_SECONDS = 30;
+const PERMISSIONS_REFRESH_SECONDS = 5;
 
 let hasNavigated = false;
 
@@ -34,6 +35,9 @@ export function shell() {
   const providerResponse = takeProviderResponse();
   if (needsLogin()) return loginPage(providerResponse);
   watchHealth();
+  const { data, error } = poll('permissions', {}, PERMISSIONS_REFRESH_SECONDS);
+  if (!data && !error) return h('main.centered', loading());
+  Object.assign(permissions, data ?? { cluster: null, anyTopic: null });
   const section = SECTIONS.find(({ id }) => id === (route.path[0] ?? 'cluster'));
   return [
     button('Skip to content', focusHeading, { kind: 'skip-link' }),
@@ -139,7 +143,7 @@ function sidebar(selected) {
     h(
       'nav',
       { 'aria-label': 'Main' },
-      SECTIONS.map((section) => [
+      offeredSections().map((section) => [
         section.heading && h('div.nav-heading', section.heading),
         h(
           'a',

@@ -5,7 +5,7 @@ import { h } from '../core/dom.js';
 import { navigate } from '../core/router.js';
 import { isDialogOpen, openDialog } from '../ui/dialog.js';
 import { openSearch } from './search.js';
-import { SECTIONS } from './sections.js';
+import { offeredSections } from './sections.js';
 
 /** The time within which the user must press the second key of a shortcut that starts with `g`. */
 const SEQUENCE_TIMEOUT_MS = 2000;
@@ -16,7 +16,7 @@ export function openShortcutHelp() {
     [['/'], 'Filter the page'],
     [['?'], 'Show the shortcuts'],
     [['←', '→'], 'Move in the partition map'],
-    ...SECTIONS.map(({ shortcut, label }) => [['g', shortcut], label]),
+    ...offeredSections().map(({ shortcut, label }) => [['g', shortcut], label]),
   ];
   openDialog(
     'Keyboard shortcuts',
@@ -55,7 +55,7 @@ export function installShortcuts() {
     if (event.altKey || event.target.matches('input:not([type=checkbox]), textarea, select')) return null;
     const followsG = event.timeStamp - sequenceStart < SEQUENCE_TIMEOUT_MS;
     sequenceStart = !followsG && event.key === 'g' ? event.timeStamp : -Infinity;
-    const section = followsG && SECTIONS.find(({ shortcut }) => shortcut === event.key);
+    const section = followsG && offeredSections().find(({ shortcut }) => shortcut === event.key);
     if (section) return () => navigate([section.id]);
     return { '/': focusFilter, '?': openShortcutHelp }[event.key];
   }

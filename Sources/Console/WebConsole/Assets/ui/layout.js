@@ -91,14 +91,16 @@ export function card({ title, description, actions }, ...content) {
 export function statisticsRow(entries) {
   return h(
     'dl.figures',
-    entries.map(({ label, value, note, tone }) =>
-      h(
-        'div.figure',
-        { class: tone },
-        h('dt', label),
-        h('dd', tone && icon(tone), h('strong', value ?? UNKNOWN), note && note !== UNKNOWN && h('span.muted', note)),
+    entries
+      .filter(Boolean)
+      .map(({ label, value, note, tone }) =>
+        h(
+          'div.figure',
+          { class: tone },
+          h('dt', label),
+          h('dd', tone && icon(tone), h('strong', value ?? UNKNOWN), note && note !== UNKNOWN && h('span.muted', note)),
+        ),
       ),
-    ),
   );
 }
 

@@ -23,6 +23,7 @@ struct Topology: Sendable {
         let isInternal: Bool
         /// The partitions, indexed by partition number.
         let partitions: [Partition]
+        var permissions = Permissions()
     }
 
     struct Broker: Hashable, Sendable {
@@ -45,8 +46,8 @@ struct Topology: Sendable {
     /// A string that changes when `topics` changes. Only versions from the same process are comparable.
     let version: String
     private let topicIndexes: [Identifier: Int]
-    /// The operations that the user may perform on the cluster resource, with one bit per `AclOperation` (KIP-430).
-    private let clusterOperations: Int32
+    /// The user's permissions on the cluster resource. A broker reports none unless they include Describe.
+    let clusterPermissions: Permissions
     /// The health report of the broker that supplied the metadata, or nil if that broker runs Apache Kafka.
     let source: (report: BrokerHealthReport, receivedAt: Instant)?
 
@@ -65,7 +66,7 @@ struct Topology: Sendable {
 
     /// Returns true if the user's ACLs allow `operation` on the cluster resource.
     func allowsOnCluster(_ operation: AclOperation) -> Bool {
-        clusterOperations & (1 << Int32(operation.rawValue)) != 0
+        clusterPermissions.allows(operation)
     }
 }
 
@@ -74,7 +75,8 @@ extension Topology {
     static func load(_ admin: Admin) async throws(ClientError) -> Topology {
         let cluster = try await describeCluster(admin)
         try cluster.errorCode.check(cluster.errorMessage)
-        let request = MetadataRequest(topics: nil, allowAutoTopicCreation: false)
+        var request = MetadataRequest(topics: nil, allowAutoTopicCreation: false)
+        request.includeTopicAuthorizedOperations = true
         let metadata = try await admin.send(request).message
         try metadata.errorCode.check()
         let topics = metadata.topics.compactMap(Topic.init).sorted { $0.name < $1.name }
@@ -84,7 +86,7 @@ extension Topology {
             time: SystemClock.wall(), clusterID: cluster.clusterID,
             brokers: mergedBrokers(of: cluster, metadata, topics), topics: topics,
             version: String(UInt(bitPattern: topics.hashValue), radix: 36), topicIndexes: indexes,
-            clusterOperations: cluster.clusterAuthorizedOperations,
+            clusterPermissions: Permissions(bits: cluster.clusterAuthorizedOperations),
             source: BrokerHealthReport(in: cluster.unknownTaggedFields).map {
                 ($0, SystemClock.monotonic())
             })
@@ -102,7 +104,8 @@ extension Topology {
                     isr: partition.isr.filter { !failed.contains($0) })
             }
             return Topic(
-                name: topic.name, id: topic.id, isInternal: topic.isInternal, partitions: partitions
+                name: topic.name, id: topic.id, isInternal: topic.isInternal,
+                partitions: partitions, permissions: topic.permissions
             )
         }
         let brokers = brokers.map { broker in
@@ -115,7 +118,7 @@ extension Topology {
             time: time, clusterID: clusterID, brokers: brokers, topics: topics,
             version: version + failed.sorted().map { "-\($0)" }.joined(),
             topicIndexes: topicIndexes,
-            clusterOperations: clusterOperations, source: source)
+            clusterPermissions: clusterPermissions, source: source)
     }
 
     private static func describeCluster(
@@ -213,7 +216,7 @@ extension Topology.Topic {
                 Topology.Partition(
                     leader: $0.leaderID, leaderEpoch: $0.leaderEpoch, replicas: $0.replicaNodes,
                     isr: $0.isrNodes)
-            })
+            }, permissions: Permissions(bits: topic.topicAuthorizedOperations))
     }
 
     var problemCounts: (underReplicated: Int, offline: Int) {

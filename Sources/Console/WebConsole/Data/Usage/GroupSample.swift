@@ -138,45 +138,67 @@ struct GroupSample: Sendable {
         }
     }
 
-    /// Returns the member count and the rebalances of groups of one type. A group with an error is omitted.
+    /// Describes the membership and the user's permissions for groups of one type. A group with an error is omitted.
     static func describeMembership(
         _ ids: [Identifier], ofType type: String, at coordinator: BrokerID, _ admin: Admin
     ) async throws(ClientError) -> [(
-        id: Identifier, memberCount: Int, rebalances: [GroupHistory.Rebalance]
+        id: Identifier, memberCount: Int, rebalances: [GroupHistory.Rebalance],
+        permissions: Permissions
     )] {
         guard !ids.isEmpty else { return [] }
         let (fields, node) = ([GroupHistory.requestField], RequestDestination.node(coordinator))
-        let groups: [(id: Identifier, error: ErrorCode, members: Int, fields: [RawTaggedField])]
+        let groups:
+            [(
+                id: Identifier, error: ErrorCode, members: Int, fields: [RawTaggedField],
+                bits: Int32
+            )]
         switch type {
         case "Consumer":
             var request = ConsumerGroupDescribeRequest()
             (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
-                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+                (
+                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.authorizedOperations
+                )
             }
         case "Share":
             var request = ShareGroupDescribeRequest()
             (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
-                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+                (
+                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.authorizedOperations
+                )
             }
         case "Streams":
             var request = StreamsGroupDescribeRequest()
             (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
-                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+                (
+                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.authorizedOperations
+                )
             }
         default:
             var request = DescribeGroupsRequest()
             (request.groups, request.unknownTaggedFields) = (ids, fields)
+            request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
-                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+                (
+                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.authorizedOperations
+                )
             }
         }
         return try groups.filter { $0.error == .none }.map { group throws(ClientError) in
             do throws(DecodeError) {
                 return (
-                    group.id, group.members, try GroupHistory(in: group.fields)?.rebalances ?? []
+                    group.id, group.members, try GroupHistory(in: group.fields)?.rebalances ?? [],
+                    Permissions(bits: group.bits)
                 )
             } catch {
                 throw .malformedResponse(api: "DescribeGroups", error)

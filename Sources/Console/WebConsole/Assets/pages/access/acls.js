@@ -1,4 +1,4 @@
-import { post } from '../../core/api.js';
+import { mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -44,7 +44,11 @@ const COLUMNS = [
     cell: (acl) => [h('code.name', acl.resourceName), acl.patternType === 'PREFIXED' && [' ', tag('Prefix')]],
   },
   { label: 'Host', value: (acl) => (acl.host === '*' ? 'Any' : acl.host) },
-  { cell: (acl) => iconButton(`Delete the ACL: ${aclSentence(acl)}`, 'trash', () => confirmDeletion(acl), writes()) },
+  {
+    cell: (acl) =>
+      mayOnCluster('ALTER') &&
+      iconButton(`Delete the ACL: ${aclSentence(acl)}`, 'trash', () => confirmDeletion(acl), writes()),
+  },
 ];
 
 export default function aclsPage() {
@@ -54,7 +58,9 @@ export default function aclsPage() {
       title: 'ACLs',
       description: 'A Deny entry takes precedence over any Allow entry.',
       actions:
-        resource.data?.enabled && button('Add ACL', openCreateAclDialog, writes({ symbol: 'plus', kind: 'primary' })),
+        resource.data?.enabled &&
+        mayOnCluster('ALTER') &&
+        button('Add ACL', openCreateAclDialog, writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card(
       {},

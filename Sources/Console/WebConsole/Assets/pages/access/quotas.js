@@ -1,4 +1,4 @@
-import { post } from '../../core/api.js';
+import { mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, rate, UNKNOWN } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -45,10 +45,11 @@ const COLUMNS = [
     ),
   ),
   {
-    cell: (quota) => [
-      iconButton(`Edit the quota of ${quotaEntityText(quota)}`, 'edit', () => openQuotaDialog(quota), writes()),
-      iconButton(`Delete the quota of ${quotaEntityText(quota)}`, 'trash', () => confirmDeletion(quota), writes()),
-    ],
+    cell: (quota) =>
+      mayOnCluster('ALTER_CONFIGS') && [
+        iconButton(`Edit the quota of ${quotaEntityText(quota)}`, 'edit', () => openQuotaDialog(quota), writes()),
+        iconButton(`Delete the quota of ${quotaEntityText(quota)}`, 'trash', () => confirmDeletion(quota), writes()),
+      ],
   },
 ];
 
@@ -57,7 +58,9 @@ export default function quotasPage() {
     pageHeader({
       title: 'Quotas',
       description: 'Each broker enforces these limits separately, by delaying its responses.',
-      actions: button('Add quota', () => openQuotaDialog(null), writes({ symbol: 'plus', kind: 'primary' })),
+      actions:
+        mayOnCluster('ALTER_CONFIGS') &&
+        button('Add quota', () => openQuotaDialog(null), writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card(
       {},

@@ -1,6 +1,6 @@
 // The Users page, which lists and edits the SCRAM credentials that the cluster stores.
 
-import { post } from '../../core/api.js';
+import { mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { poll } from '../../core/resource.js';
 import { href } from '../../core/router.js';
@@ -18,20 +18,21 @@ const COLUMNS = [
   numberColumn('Iterations', (row) => row.iterations),
   { label: 'Access', cell: (row) => h('a', { href: href(['acls'], { q: `User:${row.name} ` }) }, 'Show ACLs') },
   {
-    cell: (row) => [
-      iconButton(
-        `Change the ${row.mechanism} password of ${row.name}`,
-        'edit',
-        () => openPasswordDialog(row),
-        writes(),
-      ),
-      iconButton(
-        `Delete the ${row.mechanism} credential of ${row.name}`,
-        'trash',
-        () => confirmDeletion(row),
-        writes(),
-      ),
-    ],
+    cell: (row) =>
+      mayOnCluster('ALTER') && [
+        iconButton(
+          `Change the ${row.mechanism} password of ${row.name}`,
+          'edit',
+          () => openPasswordDialog(row),
+          writes(),
+        ),
+        iconButton(
+          `Delete the ${row.mechanism} credential of ${row.name}`,
+          'trash',
+          () => confirmDeletion(row),
+          writes(),
+        ),
+      ],
   },
 ];
 
@@ -40,7 +41,9 @@ export default function usersPage() {
     pageHeader({
       title: 'Users',
       description: 'SCRAM credentials. Users of PLAIN, OAuth, Kerberos and TLS certificates are managed elsewhere.',
-      actions: button('Add user', () => openPasswordDialog(null), writes({ symbol: 'plus', kind: 'primary' })),
+      actions:
+        mayOnCluster('ALTER') &&
+        button('Add user', () => openPasswordDialog(null), writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card(
       {},

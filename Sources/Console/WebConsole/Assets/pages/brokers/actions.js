@@ -1,6 +1,6 @@
 // The dialogs that change the dynamic configuration of one broker or of all brokers.
 
-import { post } from '../../core/api.js';
+import { mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { confirmAction, openForm } from '../../ui/dialog.js';
 import { selectField, textField } from '../../ui/fields.js';
@@ -66,7 +66,7 @@ function confirmRemoveOverride(id, { name }) {
 
 /** Returns the buttons of one row in a broker's table of configs. `broker` is the broker's ID as a string. */
 export function configActions(broker, config) {
-  if (config.isReadOnly) return null;
+  if (config.isReadOnly || !mayOnCluster('ALTER_CONFIGS')) return null;
   const overridden = { DYNAMIC_BROKER_CONFIG: broker, DYNAMIC_DEFAULT_BROKER_CONFIG: ALL }[config.source];
   return [
     overridden &&

@@ -1,5 +1,6 @@
 // The components that show a broker's status and address on several pages.
 
+import { mayOnCluster } from '../../core/api.js';
 import { badge } from '../../ui/status.js';
 import { drainBadge, liveBalancer } from '../balancer.js';
 
@@ -9,7 +10,7 @@ export function brokerBadges(cluster, broker) {
   const fault = FAULT_LABELS[broker.state];
   const isUnverified = broker.state === 'unverified';
   const isBehind = broker.state === 'up' && broker.outOfSync > 0;
-  const drain = drainBadge(liveBalancer(5).data?.balancer, broker);
+  const drain = mayOnCluster('DESCRIBE_CONFIGS') && drainBadge(liveBalancer(5).data?.balancer, broker);
   return [
     fault && badge('bad', fault),
     isUnverified && badge('warning', 'Unverified'),

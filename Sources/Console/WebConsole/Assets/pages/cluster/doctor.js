@@ -1,5 +1,6 @@
 // The findings of `martlet doctor` for the cluster, and of `martlet explain` for a topic or group.
 
+import { mayOnCluster } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { clock, count, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -9,6 +10,10 @@ import { badge, emptyState, notice, SEVERITY_TONES, tag, whenLoaded } from '../.
 import { remedyText } from './status.js';
 
 export default function doctorPage() {
+  if (!mayOnCluster('DESCRIBE')) {
+    const reason = 'The checks require the Describe permission on the cluster.';
+    return [pageHeader({ title: 'Doctor' }), emptyState('lock', 'You do not have permission to see this data', reason)];
+  }
   // The checks send many requests, so they run only on demand.
   const resource = poll('doctor', {}, null);
   return [

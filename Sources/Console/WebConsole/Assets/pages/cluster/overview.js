@@ -1,6 +1,6 @@
 // The start page: the cluster's health, the partition map and the latest events.
 
-import { post } from '../../core/api.js';
+import { mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, count, plural, rate, sum } from '../../core/format.js';
 import { isOutOfDate } from '../../core/health.js';
@@ -9,7 +9,17 @@ import { href } from '../../core/router.js';
 import { memoize } from '../../core/view.js';
 import { timeChart } from '../../ui/chart.js';
 import { confirmAction } from '../../ui/dialog.js';
-import { brokerLink, button, card, pageHeader, statisticsRow, topicLink, writes } from '../../ui/layout.js';
+import {
+  brokerLink,
+  button,
+  card,
+  firstOf,
+  groupLink,
+  pageHeader,
+  statisticsRow,
+  topicLink,
+  writes,
+} from '../../ui/layout.js';
 import { badge, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { isInternal, partitionBadge, replicaList } from '../topics/replicas.js';
@@ -19,19 +29,23 @@ import { partitionMap } from './map.js';
 import { isHealthy, liveCluster, partitionName } from './model.js';
 import { problemNotices, verdictBadge } from './status.js';
 
+/** The number of topics, and of groups, that the page lists for a user who may not describe the cluster. */
+const OWN_RESOURCES_MAX = 12;
+
 export default function overviewPage() {
   const resource = liveCluster();
   return [
     pageHeader({
       title: 'Overview',
-      badges: h('span', { role: 'status' }, resource.data && verdictBadge(resource.error)),
+      badges: h('span', { role: 'status' }, resource.data && mayOnCluster('DESCRIBE') && verdictBadge(resource.error)),
       description: resource.data && ['Cluster ', h('code', resource.data.clusterId)],
-      actions: button('Elect preferred leaders', confirmElection, writes({ symbol: 'crown' })),
+      actions: mayOnCluster('ALTER') && button('Elect preferred leaders', confirmElection, writes({ symbol: 'crown' })),
     }),
     whenLoaded(resource, (cluster) => {
       const lags = (cluster.totals.underReplicated > 0 && poll('catch-up', {}, 1).data?.replicas) || [];
       return [
         problemNotices(),
+        !mayOnCluster('DESCRIBE') && ownResources(cluster),
         clusterFigures(cluster),
         partitionMap(cluster, lags),
         h('div.columns', latestEvents(), throughputChart(cluster)),
@@ -42,8 +56,23 @@ export default function overviewPage() {
   ];
 }
 
-/** A user who may not describe the cluster cannot see the controller. */
-const lacksController = ({ controllerId, quorumForbidden }) => controllerId === null && !quorumForbidden;
+/** Returns the links to the topics and groups that the user may describe. */
+function ownResources({ topics }) {
+  const links = (names, link) =>
+    h('div.card-body', names.length > 0 ? firstOf(names, OWN_RESOURCES_MAX, link) : h('span.muted', 'None'));
+  const listLink = (section) => h('a', { href: href([section]) }, 'Show all');
+  const topicNames = topics.filter((topic) => !isInternal(topic)).map(({ name }) => name);
+  const groupLinks = ({ groups }) =>
+    links(
+      groups.map(({ id }) => id),
+      groupLink,
+    );
+  return h(
+    'div.columns',
+    card({ title: 'Your topics', actions: listLink('topics') }, links(topicNames, topicLink)),
+    card({ title: 'Your groups', actions: listLink('groups') }, whenLoaded(poll('groups', {}, 3), groupLinks)),
+  );
+}
 
 function clusterFigures(cluster) {
   const { brokers, totals, controllerId, quorum, history } = cluster;
@@ -55,11 +84,11 @@ function clusterFigures(cluster) {
   const latest = (name) => history[name].at(-1);
   return statisticsRow([
     { label: 'Brokers', value: up, note: `of ${brokers.length} up`, tone: up < brokers.length && 'warning' },
-    {
+    !cluster.quorumForbidden && {
       label: 'Controller',
       value: controllerId === null ? 'Unknown' : `Node ${controllerId}`,
       note: quorum && `epoch ${quorum.epoch}`,
-      tone: lacksController(cluster) && 'bad',
+      tone: controllerId === null && 'bad',
     },
     { label: 'Partitions', value: count(totals.partitions), note: partitionsNote(cluster) },
     {

@@ -1,6 +1,6 @@
 // The page of one connector, with its tasks, failures and configuration.
 
-import { post } from '../../core/api.js';
+import { mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { count, UNKNOWN, words } from '../../core/format.js';
 import { poll, refreshAll } from '../../core/resource.js';
@@ -46,7 +46,8 @@ function taskNotices({ id, retrying, warnings }) {
 
 function connectorPageContent(cluster, connector) {
   const { trace, tasks, config, topics } = connector;
-  const edit = button('Edit', () => openConnectorEditor(cluster, connector), writes({ symbol: 'edit' }));
+  const edit =
+    mayOnCluster('ALTER') && button('Edit', () => openConnectorEditor(cluster, connector), writes({ symbol: 'edit' }));
   const failure = (title, text) => text && card({ title }, h('div.card-body', codeBlock(title, text)));
   const settings = Object.entries(config).map(([name, value]) => [h('code', name), h('code', value)]);
   return [
@@ -109,6 +110,7 @@ function connectorActionButtons(target, state) {
         return message;
       },
     });
+  if (!mayOnCluster('ALTER')) return null;
   return [
     button('Delete', confirmDeletion, writes({ symbol: 'trash' })),
     button('Stop', confirmStop, writes({ symbol: 'stop', disabled: state === 'STOPPED' })),

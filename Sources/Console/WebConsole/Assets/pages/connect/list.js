@@ -1,6 +1,6 @@
 // The page that lists the connectors of each configured Connect cluster.
 
-import { session } from '../../core/api.js';
+import { mayOnCluster, session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { UNKNOWN, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -47,7 +47,9 @@ function workerUnavailableView(error) {
 function clusterCard({ url, error, connectors }, index) {
   const link = ({ name }) => h('a.name', { href: href(['connectors', name], { cluster: url }) }, name);
   const actions =
-    !error && button('Create connector', () => openConnectorEditor(url), writes({ symbol: 'plus', kind: 'primary' }));
+    !error &&
+    mayOnCluster('ALTER') &&
+    button('Create connector', () => openConnectorEditor(url), writes({ symbol: 'plus', kind: 'primary' }));
   return card(
     { title: url, actions },
     error

@@ -1,6 +1,6 @@
 // The page of one group, with its lag history, members and rebalances, and the topology of a streams group.
 
-import { post } from '../../core/api.js';
+import { may, mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { compact, count, dateTime, duration, seconds, sum, UNKNOWN } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -24,8 +24,8 @@ export default function groupPage(id) {
       parent: { label: 'Groups', path: ['groups'] },
       badges: group && [stateBadge(group.state), tag(group.type)],
       actions: group && [
-        button('Delete', () => confirmDeleteGroup(group), writes({ symbol: 'trash' })),
-        button('Reset offsets', () => openOffsetReset(group), { symbol: 'sync' }),
+        may('DELETE', group) && button('Delete', () => confirmDeleteGroup(group), writes({ symbol: 'trash' })),
+        may('READ', group) && button('Reset offsets', () => openOffsetReset(group), { symbol: 'sync' }),
       ],
     }),
     whenLoaded(resource, () =>
@@ -34,7 +34,7 @@ export default function groupPage(id) {
         group.streams && { id: 'topology', label: 'Topology', view: () => topologyTab(group) },
         { id: 'members', label: 'Members', count: group.members.length, view: () => card({}, memberTable(group)) },
         { id: 'rebalances', label: 'Rebalances', view: () => card({}, rebalanceTable(group)) },
-        { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('group', id) },
+        mayOnCluster('DESCRIBE') && { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('group', id) },
       ]),
     ),
   ];

@@ -1,5 +1,6 @@
 // The list of records, and the details of an opened record as JSON, text or hex.
 
+import { mayOnAnyTopic } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { bytes, count, timestamp } from '../../core/format.js';
 import { href } from '../../core/router.js';
@@ -113,7 +114,7 @@ function recordDetails(topic, record) {
       ),
       h(
         'div.record-actions',
-        button('Send again', () => openResend(topic, record), writes({ symbol: 'play' })),
+        mayOnAnyTopic('WRITE') && button('Send again', () => openResend(topic, record), writes({ symbol: 'play' })),
         h('a.record-link', { href: link }, icon('link'), 'Link to this record'),
       ),
     ),

@@ -1,5 +1,6 @@
 // The page of one subject. Each version is shown in full or as a diff against another version.
 
+import { may, mayOnCluster } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -14,6 +15,9 @@ import { schemaType } from './formats.js';
 import { openRegister } from './register.js';
 
 const LINE_CLASSES = { '+': 'added', '-': 'removed' };
+
+/** A change of a subject needs an operation on the subject's topic, or Alter on the cluster. */
+const mayChange = (operation, schema) => may(operation, schema) || mayOnCluster('ALTER');
 
 export default function subjectPage(subject) {
   const resource = poll('schema', { subject, version: param('version'), against: param('against') }, 10);
@@ -30,9 +34,10 @@ export default function subjectPage(subject) {
         schema.compatibility && tag(`Compatibility: ${words(schema.compatibility)}`),
       ],
       actions: schema && [
-        button('Delete', () => confirmDeleteSchema(schema), writes({ symbol: 'trash' })),
-        button('Set compatibility', () => openSetCompatibility(schema), writes()),
-        button('New version', () => openRegister(schema), { symbol: 'plus', kind: 'primary' }),
+        mayChange('DELETE', schema) && button('Delete', () => confirmDeleteSchema(schema), writes({ symbol: 'trash' })),
+        mayChange('ALTER_CONFIGS', schema) && button('Set compatibility', () => openSetCompatibility(schema), writes()),
+        mayChange('WRITE', schema) &&
+          button('New version', () => openRegister(schema), { symbol: 'plus', kind: 'primary' }),
       ],
     }),
     schema
@@ -76,7 +81,8 @@ function versionCard(schema) {
     diff &&
       segmented('View', { '': 'Changes', schema: 'Schema' }, showsDiff ? '' : 'schema', (view) => setParams({ view })),
     copyButton('Copy the schema', () => text),
-    iconButton('Delete this version', 'trash', () => confirmDeleteSchema(schema, version), writes()),
+    mayChange('DELETE', schema) &&
+      iconButton('Delete this version', 'trash', () => confirmDeleteSchema(schema, version), writes()),
   ];
   const description = [`Schema ID ${id}`, showsDiff && ` · lines added: ${lines('+')}, removed: ${lines('-')}`];
   return card(

@@ -1,6 +1,6 @@
 // The page that lists the subjects of the schema registry.
 
-import { session } from '../../core/api.js';
+import { mayOnAnyTopic, mayOnCluster, session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { UNKNOWN, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -18,7 +18,9 @@ export default function schemasPage() {
       title: 'Schemas',
       description: compatibility && `The default compatibility level is ${words(compatibility).toLowerCase()}.`,
       actions:
-        resource && button('Register a schema', () => openRegister(), writes({ symbol: 'plus', kind: 'primary' })),
+        resource &&
+        (mayOnAnyTopic('WRITE') || mayOnCluster('ALTER')) &&
+        button('Register a schema', () => openRegister(), writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card(
       {},

@@ -1,6 +1,6 @@
 // The deleted topics that can still be undeleted, and the dialogs that undelete and purge them.
 
-import { post } from '../../core/api.js';
+import { may, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { bytes, dateTime } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -29,6 +29,7 @@ const COLUMNS = [
   {
     cell: (topic) =>
       !topic.restoring &&
+      may('DELETE', topic) &&
       h(
         'span.nowrap',
         button('Undelete', () => openUndeleteDialog(topic), writes()),

@@ -1,5 +1,6 @@
 // The page of one topic, with its partitions, records, consumer groups, configuration and events.
 
+import { may, mayOnCluster } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, bytes, count, rate } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -51,11 +52,13 @@ export default function topicPage(name) {
         isProtected(topic) && tag('Protected'),
       ],
       actions: topic && [
-        button('Delete', () => confirmDeleteTopic(topic), writes({ symbol: 'trash' })),
-        button('Empty', () => confirmEmptyTopic(topic), writes()),
-        topic.configs && button(isProtected(topic) ? 'Unprotect' : 'Protect', () => confirmProtection(topic), writes()),
-        button('Add partitions', () => openAddPartitions(topic), writes({ symbol: 'plus' })),
-        button('Produce', () => openProduce(topic), writes({ symbol: 'play', kind: 'primary' })),
+        may('DELETE', topic) && button('Delete', () => confirmDeleteTopic(topic), writes({ symbol: 'trash' })),
+        may('DELETE', topic) && button('Empty', () => confirmEmptyTopic(topic), writes()),
+        topic.configs &&
+          may('ALTER_CONFIGS', topic) &&
+          button(isProtected(topic) ? 'Unprotect' : 'Protect', () => confirmProtection(topic), writes()),
+        may('ALTER', topic) && button('Add partitions', () => openAddPartitions(topic), writes({ symbol: 'plus' })),
+        may('WRITE', topic) && button('Produce', () => openProduce(topic), writes({ symbol: 'play', kind: 'primary' })),
       ],
     }),
     topic && (recordLossBadge(name) || hasUnlistedRecordLoss()) && recordLossNotices(),
@@ -63,11 +66,11 @@ export default function topicPage(name) {
     whenLoaded(resource, () =>
       tabs([
         { id: 'overview', label: 'Overview', view: () => overviewTab(topic) },
-        { id: 'records', label: 'Records', view: () => recordBrowser(topic) },
+        may('READ', topic) && { id: 'records', label: 'Records', view: () => recordBrowser(topic) },
         { id: 'groups', label: 'Groups', count: topic.groups.length, view: () => card({}, groupTable(topic)) },
-        { id: 'configuration', label: 'Configuration', view: () => card({}, configurationTab(topic)) },
+        topic.configs && { id: 'configuration', label: 'Configuration', view: () => card({}, configurationTab(topic)) },
         { id: 'timeline', label: 'Timeline', view: () => timeline({ topic: name }) },
-        { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('topic', name) },
+        mayOnCluster('DESCRIBE') && { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('topic', name) },
       ]),
     ),
   ];
@@ -101,7 +104,7 @@ function overviewTab(topic) {
     h(
       'div.columns',
       chart('Records per second', 'recordsPerSecond', rate),
-      chart('Bytes per second', 'bytesPerSecond', byteRate),
+      mayOnCluster('DESCRIBE') && chart('Bytes per second', 'bytesPerSecond', byteRate),
     ),
     card({ title: 'Partitions' }, partitionTable(topic)),
   ];
@@ -130,6 +133,7 @@ function partitionTable({ name, partitions }) {
       ...remoteColumns(partitions),
       {
         cell: (row) =>
+          mayOnCluster('ALTER') &&
           iconButton(
             `Reassign partition ${row.partition}`,
             'move',
@@ -156,17 +160,12 @@ function groupTable({ groups }) {
   });
 }
 
-function configurationTab({ name, configs }) {
-  if (!configs) {
-    return emptyState(
-      'lock',
-      'You do not have permission to see this data',
-      'The configuration requires the DescribeConfigs operation on the topic.',
-    );
-  }
+function configurationTab(topic) {
+  const { name, configs } = topic;
   return configTable(
     configs,
     (config) =>
+      may('ALTER_CONFIGS', topic) &&
       !config.isReadOnly && [
         /topic/i.test(config.source) &&
           iconButton(

@@ -1,6 +1,6 @@
 // The page that lists all topics with their size, throughput and consumer groups.
 
-import { session } from '../../core/api.js';
+import { mayOnAnyTopic, mayOnCluster, session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, bytes, compact, count, rate, sum } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -29,6 +29,9 @@ const COLUMNS = [
   { label: 'Read by', cell: (topic) => h('span.nowrap.short', firstOf(topic.groups, 1, groupLink)) },
 ];
 
+/** Create on an existing topic usually comes from an ACL for a prefix, which also allows further topics. */
+const mayCreateTopics = () => mayOnCluster('CREATE') || mayOnAnyTopic('CREATE');
+
 export default function topicsPage() {
   if (param('deleted') === 'true') return deletedTopicsPage();
   return [
@@ -36,7 +39,7 @@ export default function topicsPage() {
       title: 'Topics',
       actions: [
         button('Deleted topics', () => navigate(['topics'], { deleted: true })),
-        button('Create topic', openCreateTopic, writes({ symbol: 'plus', kind: 'primary' })),
+        mayCreateTopics() && button('Create topic', openCreateTopic, writes({ symbol: 'plus', kind: 'primary' })),
       ],
     }),
     whenLoaded(poll('topics', {}, 3), topicListContent),
@@ -67,6 +70,7 @@ function topicListContent({ topics, sampledAt }) {
           'topic',
           'No topics',
           session.user && 'The cluster has no topics that you may describe.',
+          // Without a topic, no broker reveals whether the user has an ACL for a prefix.
           button('Create your first topic', openCreateTopic, writes({ symbol: 'plus' })),
         ),
       }),
