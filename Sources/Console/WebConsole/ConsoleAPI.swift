@@ -243,7 +243,9 @@ final class ConsoleAPI: Sendable {
             let (client, claim) = try offeredOpenID(access)
             let tokens = try await client.complete(
                 try Parameters(request), ticket: cookieValue(of: .ticket, in: request))
-            return LoginRequest(OpenIDGrant(tokens, from: client, subjectClaim: claim))
+            let grant = OpenIDGrant(tokens, from: client, subjectClaim: claim)
+            try grant.checkName(superUsers: settings.node?.superUsers ?? [])
+            return LoginRequest(grant)
         }
     }
 

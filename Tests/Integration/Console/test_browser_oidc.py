@@ -8,13 +8,13 @@ import urllib.parse
 from support.console.browser import BrowserTestCase, fragment
 from support.console.glewlwyd import PASSWORD, Glewlwyd, ReverseProxy
 from support.security.identity_provider import ALLOWED
-from support.security.logins import LoginCluster
+from support.security.logins import NODE, LoginCluster
 
 TOKEN_SECONDS = 20
 
 
 class SingleSignOn(BrowserTestCase):
-    """Ann is a super user. The provider and the console are different sites, so SameSite rules apply."""
+    """Ann has ACLs for everything. The provider and the console are different sites, so SameSite rules apply."""
 
     @classmethod
     def setUpClass(cls):
@@ -33,7 +33,7 @@ class SingleSignOn(BrowserTestCase):
         cluster.nodes[1].prefix = ["env", f"KAFKA_OPTS={ALLOWED}{keys}"]
         cluster.nodes[1].write_config(
             authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            super_users="User:node;User:ann",
+            super_users="User:node",
             connections_max_reauth_ms=3_600_000,
             sasl_oauthbearer_jwks_endpoint_url=keys,
             sasl_oauthbearer_expected_issuer=cls.provider.issuer,
@@ -46,7 +46,9 @@ class SingleSignOn(BrowserTestCase):
             console_oidc_redirect_url=cls.proxy.url,
             console_oidc_scopes="kafka",
         )
-        cluster.start(120).tool("topics", "--create", "--topic", "secret")
+        grant = "--allow-principal", "User:ann", "--operation", "All", "--topic", "*", "--cluster"
+        cluster.start(120).tool("acls", "--add", *grant, user=NODE[0], password=NODE[1])
+        cluster.tool("topics", "--create", "--topic", "secret", user=NODE[0], password=NODE[1])
 
     def setUp(self):
         self.clear_cookies()

@@ -2,6 +2,8 @@
 
 import json
 import os
+import pathlib
+import re
 import time
 import unittest
 
@@ -49,6 +51,52 @@ class ProviderCase(unittest.TestCase):
         self.assertEqual(code((status, body)), "login_failed", cause)
         self.assertIn(cause, body["error"]["message"])
         self.assertIsNone(browser.session()["user"])
+
+
+class AccountNames(unittest.TestCase):
+    """The provider has accounts with the names of the super users `admin` and `node`."""
+
+    def start(self, claim):
+        self.cluster = self.enterContext(
+            LoginCluster(
+                1,
+                authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                super_users="User:node;User:admin",
+                sasl_oauthbearer_sub_claim_name=claim,
+            )
+        )
+        self.provider = self.enterContext(ScriptedProvider(self.cluster.tokens))
+        self.cluster.nodes[1].write_config(**self.provider.settings(REDIRECT_URL))
+        self.cluster.start(120)
+
+    def log_in(self, account):
+        """Returns the browser, and the response to the login of an account whose claims derive from its name."""
+        now = int(time.time())
+        names = {"sub": account, "preferred_username": account, "email": f"{account}@example.com"}
+        token = self.cluster.tokens.sign(
+            names | {"iss": "https://id.example", "aud": "kafka", "iat": now, "exp": now + 600}
+        )
+        browser = ConsoleClient(self.cluster.http_port(1))
+        grant = self.provider.authorize(
+            browser.wait_post("oidc/begin")["url"], account, response={"access_token": token}
+        )
+        return browser, browser.try_post("oidc/complete", **grant.redirect)
+
+    def test_the_documented_claim_gives_an_account_with_the_name_of_a_super_user_no_permission(self):
+        page = pathlib.Path(__file__).parents[3] / "docs/operations/console-login.md"
+        (claim,) = re.findall(r"^sasl\.oauthbearer\.sub\.claim\.name=(.*)$", page.read_text(), re.MULTILINE)
+        self.start(claim)
+        for account in "admin", "node":
+            browser, response = self.log_in(account)
+            self.assertEqual((code(response), code(browser.try_get("acls"))), ("ok", "forbidden"))
+
+    def test_single_sign_on_rejects_a_login_name_that_belongs_to_a_super_user(self):
+        self.start("preferred_username")
+        for account in "admin", "node":
+            browser, (_, body) = self.log_in(account)
+            self.assertIn("the name of a super user", body["error"]["message"])
+            self.assertIsNone(browser.session()["user"])
+        self.assertEqual(self.log_in("bob")[0].session()["user"], "bob")
 
 
 class Login(ProviderCase):

@@ -27,6 +27,18 @@ struct OpenIDGrant: Sendable {
         source = BearerTokenSource { storage.tokens.withLock { $0.accessToken } }
     }
 
+    /// Throws `login_failed` if a claim other than `sub` names a super user. The provider assigns `sub`, but the
+    /// owner of an account can often choose the other claims, and could choose a name such as `admin`.
+    func checkName(superUsers: Set<Identifier>) throws(APIError) {
+        let name = LoginRequest.subject(of: tokens.accessToken, in: subjectClaim)
+        guard subjectClaim != "sub", superUsers.contains(Identifier("User:\(name)")) else { return }
+        throw APIError(
+            .loginFailed,
+            "The account's claim \(subjectClaim) is \(name), which is the name of a super user of this cluster. "
+                + "Single sign-on does not accept such an account. Use another account, or log in with Kafka "
+                + "credentials.")
+    }
+
     /// Obtains new tokens from the provider. Does nothing if the provider has issued no refresh token.
     ///
     /// - Throws: `login_failed` if the provider has revoked the grant, or has issued a token for another user.

@@ -45,7 +45,7 @@ extension ConsoleSettings {
         self.node = Node(
             id: node.nodeID,
             roles: (node.isBroker ? ["broker"] : []) + (node.isController ? ["controller"] : []),
-            recentChanges: recentChanges, principal: principal,
+            superUsers: node.superUsers, recentChanges: recentChanges, principal: principal,
             localAddresses: Self.localAddresses(of: node))
     }
 

@@ -10,6 +10,8 @@ public struct ConsoleSettings: Sendable {
     public struct Node: Sendable {
         let id: BrokerID
         let roles: [String]
+        /// The principals in the node's `super.users`.
+        let superUsers: Set<Identifier>
         let recentChanges: @Sendable () async -> ClusterChangeLog
         /// Returns the principal that the brokers assign to a credential, or nil if they assign no principal.
         let principal: @Sendable (LoginCredential) async -> Identifier?
