@@ -118,3 +118,18 @@ class OwnTools(BackupTestCase):
             time.sleep(4)
         self.assertIsNone(backup.poll())
         self.assertNotRegex(cluster.nodes[1].tail(1_000), "clientRequestsFailing|requestStalled|ERROR")
+
+
+class Pauses(unittest.TestCase):
+    def test_short_pauses_of_all_nodes_leave_no_warning_about_failing_heartbeats(self):
+        with Cluster(3) as cluster:
+            cluster.start(TIMEOUT)
+            for _ in range(4):
+                for node in cluster.nodes.values():
+                    node.pause()
+                time.sleep(3)
+                for node in cluster.nodes.values():
+                    node.resume()
+                time.sleep(4)
+                status = run("status", "--bootstrap-server", cluster.bootstrap, check=False)
+                self.assertNotIn("keep failing", status.stdout)

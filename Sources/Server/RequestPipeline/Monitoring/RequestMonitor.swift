@@ -39,6 +39,11 @@ package final class RequestMonitor: Sendable {
         .coordinatorNotAvailable, .coordinatorLoadInProgress,
     ]
 
+    /// The error codes with which a controller responds to a node that has missed an election of the quorum.
+    private static let electionErrors: Set<ErrorCode> = [
+        .notController, .notLeaderOrFollower, .fencedLeaderEpoch, .unknownLeaderEpoch,
+    ]
+
     /// The APIs that fail with UNKNOWN_SERVER_ERROR if a coordinator cannot write to its log.
     private static let coordinatorAPIs: Set<ApiKey> = [
         .joinGroup, .syncGroup, .offsetCommit, .consumerGroupHeartbeat, .shareGroupHeartbeat,
@@ -86,6 +91,13 @@ package final class RequestMonitor: Sendable {
         // Ignore failed fetches of the metadata log. Only nodes send them, and they fail while the nodes search for the
         // quorum leader. The health checks of the quorum already report a missing leader.
         if api == .fetch, errors.entries.first?.resource == "\(TopicPartition.metadata)" { return }
+        // Ignore the other errors with which nodes learn of an election too. The retry succeeds on another controller,
+        // so every attempt that this node counts would be a failure.
+        if api != .fetch, api.isInternalControllerRequest,
+            errors.entries.allSatisfy({ Self.electionErrors.contains($0.code) })
+        {
+            return
+        }
         let request = request()
         if let entry = errors.entries.first(where: { Self.isCoordinatorFailure($0.code, of: api) })
         {

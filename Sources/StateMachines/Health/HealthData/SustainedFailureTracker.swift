@@ -23,12 +23,15 @@ package struct SustainedFailure: Hashable, Sendable {
 /// If the client is at fault or the origin is unknown, the tracker reports a streak only if a large enough share of the
 /// attempts, such as connections or requests, has failed. If the node is at fault, the share does not matter.
 package struct SustainedFailureTracker: Sendable {
-    /// How long a repeated failure must persist before the tracker reports it. The failure must also have occurred at
-    /// least `countMin` times. This duration is longer than a normal failover, so that a failover is not reported.
+    /// How long a repeated failure must persist before the tracker reports it. The failure must also have occurred in
+    /// at least `countMin` bursts. This duration is longer than a normal failover, so that a failover is not reported.
     ///
     /// Some failures that the node itself has caused are reported immediately instead (see `isSustained`).
     static let durationMin = Duration.seconds(10)
     static let countMin = 3
+    /// The failures within this time after a first failure form one burst. One failover causes many failures at once,
+    /// so counting single failures would make two failovers look like a lasting failure.
+    static let burstLength = Duration.seconds(4)
     /// A listener, an API or a partition counts as failing almost completely if at least this share of the attempts
     /// fails.
     static let totalShare = 0.9
@@ -53,7 +56,9 @@ package struct SustainedFailureTracker: Sendable {
         var failure: Failure
         var start: Instant
         var latest: Instant
+        /// The number of bursts, and the start of the latest burst.
         var count = 0
+        var burstStart = Instant.zero
         var hosts: Set<String> = []
         var share: RecentShare
         /// The number of failed requests since the last call of `recordRequests(_:of:at:)`. That method receives the
@@ -83,7 +88,9 @@ package struct SustainedFailureTracker: Sendable {
         streak.share.add(failures: 1, successes: 0, at: now)
         if scope == .api { streak.uncountedRequests += 1 }
         (streak.failure, streak.latest) = (failure, max(streak.latest, now))
-        streak.count += 1
+        if streak.count == 0 || now - streak.burstStart >= Self.burstLength {
+            (streak.count, streak.burstStart) = (streak.count + 1, now)
+        }
         if let host = failure.host, streak.hosts.count < Self.hostsMin { streak.hosts.insert(host) }
         streaks[scope, default: [:]][key] = streak
     }

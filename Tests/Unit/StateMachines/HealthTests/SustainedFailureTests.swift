@@ -102,6 +102,15 @@ struct SustainedFailureTests {
         #expect(tracker.sustainedFailures(at: time(16)).isEmpty)
     }
 
+    @Test func `the failures of two failovers are not sustained, although no request succeeds`() {
+        var tracker = SustainedFailureTracker()
+        let failure = Failure(.api, "BrokerHeartbeat", origin: .unknown, cause: "NOT_CONTROLLER")
+        for second in [0, 0, 1, 2, 12, 12, 13, 14] { tracker.record(failure, at: time(second)) }
+        #expect(tracker.sustainedFailures(at: time(14)).isEmpty)
+        tracker.record(failure, at: time(16))
+        #expect(tracker.sustainedFailures(at: time(16)).map(\.name) == ["BrokerHeartbeat"])
+    }
+
     @Test func `a peer that is not a Kafka client causes no failure`() {
         let tooLarge = "The request is larger than socket.request.max.bytes."
         #expect(connectionFailure("invalidFrame", "The client sent an HTTP request.") == nil)
