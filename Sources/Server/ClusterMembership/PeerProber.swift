@@ -118,28 +118,41 @@ final class PeerProber {
 
     private func probe(_ target: Target) {
         let peer = target.peer
-        let security = listener == .broker ? node.interBrokerSecurity : node.controllerSecurity
-        let connection = PeerConnection(
-            host: target.host, port: target.port,
-            clientID: "\(listener.rawValue)-\(node.configuration.nodeID.rawValue)-probe",
-            loop: loop,
-            transport: node.world.transport, security: security.withExpectedNodeID(peer.id))
-        connections[peer] = connection
-        connection.send(ApiVersionsRequest(), versions: 0...2, timeout: schedule.probeTimeout) {
-            [weak self, weak connection] result in
+        connections[peer] = Self.connect(
+            from: node, to: peer.id, listener,
+            at: QuorumAddress(host: target.host, port: target.port), timeout: schedule.probeTimeout
+        ) { [weak self] connection, error in
             guard let self else { return }
-            if let connection { loop.atEndOfIteration { connection.close() } }
             if connections[peer] === connection { connections[peer] = nil }
-            switch result {
-            case .success:
-                schedule.probeEnded(peer, hasSucceeded: true)
-                failureCauses[peer.id] = nil
-            case .failure(let error):
-                failureCauses[peer.id] = "\(error)"
-                schedule.probeEnded(peer, hasSucceeded: false)
-            }
+            failureCauses[peer.id] = error.map { "\($0)" }
+            schedule.probeEnded(peer, hasSucceeded: error == nil)
             publishFailures()
         }
+    }
+
+    /// Sends one probe to the node `id`, and closes the connection afterwards.
+    ///
+    /// - Parameter done: Receives the connection, and the error if the probe has failed.
+    @discardableResult
+    static func connect(
+        from node: Node, to id: BrokerID, _ listener: UnreachablePeer.Listener,
+        at address: QuorumAddress, timeout: Duration,
+        then done: @escaping (PeerConnection?, PeerError?) -> Void
+    ) -> PeerConnection {
+        let loop = node.world.metadataLoop
+        let security = listener == .broker ? node.interBrokerSecurity : node.controllerSecurity
+        let connection = PeerConnection(
+            host: address.host, port: address.port,
+            clientID: "\(listener.rawValue)-\(node.configuration.nodeID.rawValue)-probe",
+            loop: loop, transport: node.world.transport, security: security.withExpectedNodeID(id))
+        // The connection's timers keep the connection alive until the request completes.
+        connection.send(ApiVersionsRequest(), versions: 0...2, timeout: timeout) {
+            [weak connection] result in
+            if let connection { loop.atEndOfIteration { connection.close() } }
+            guard case .failure(let error) = result else { return done(connection, nil) }
+            done(connection, error)
+        }
+        return connection
     }
 
     private func failure(of id: BrokerID) -> UnreachablePeer {

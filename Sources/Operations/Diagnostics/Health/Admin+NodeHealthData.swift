@@ -2,6 +2,7 @@ internal import Bytes
 package import ClientRuntime
 package import Health
 package import Model
+internal import Platform
 internal import TextFormats
 internal import Wire
 internal import WireMessages
@@ -9,8 +10,12 @@ internal import WireMessages
 extension Admin {
     /// Requests the health data that a broker reports about itself. For a broker that runs Apache Kafka, the result
     /// contains only the log directories.
-    package func observeNode(_ id: BrokerID) async throws(ClientError) -> NodeHealthData {
-        let query = LogDirsQuery(tag: NodeHealthData.tag, subjects: [])
+    ///
+    /// - Parameter start: The time from which link probes count, or nil to request no link probes.
+    package func observeNode(_ id: BrokerID, probingLinksSince start: Instant? = nil)
+        async throws(ClientError) -> NodeHealthData
+    {
+        let query = LogDirsQuery(tag: NodeHealthData.tag, subjects: Self.linkSubjects(since: start))
         // A new leader of a tiered partition starts to load the remote log metadata when it receives the first request,
         // so repeat the query until the metadata is loaded.
         let json = try await query.send(to: .node(id), using: self) { json in
@@ -30,13 +35,18 @@ extension Admin {
     /// broker runs Apache Kafka.
     ///
     /// - Parameter ids: The controllers, or an empty array for every dedicated controller that the broker knows.
-    func observeControllers(_ ids: [BrokerID], through broker: BrokerID) async throws(ClientError)
-        -> [BrokerID: NodeResponse]?
-    {
+    func observeControllers(
+        _ ids: [BrokerID], through broker: BrokerID, probingLinksSince start: Instant
+    ) async throws(ClientError) -> [BrokerID: NodeResponse]? {
         let query = LogDirsQuery(
-            tag: NodeHealthData.controllersTag, subjects: ids.map { String($0.rawValue) })
+            tag: NodeHealthData.controllersTag,
+            subjects: ids.map { String($0.rawValue) } + Self.linkSubjects(since: start))
         let json = try await query.send(to: .node(broker), using: self) { _ in true }
         return json.map { NodeResponse.relayed(in: $0) }
+    }
+
+    private static func linkSubjects(since start: Instant?) -> [String] {
+        start.map { [LinkProbe.subject(ageMax: SystemClock.monotonic() - $0)] } ?? []
     }
 
     private func observeKafkaBroker(_ id: BrokerID) async throws(ClientError) -> NodeHealthData {

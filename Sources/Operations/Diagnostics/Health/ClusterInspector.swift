@@ -45,24 +45,39 @@ package struct ClusterInspector: Sendable {
         let outcome = await withDeadline(probeDeadline) { await probe.probeUntilConfirmed() }
         guard case .snapshot(let probed) = outcome else { return outcome }
         return await withDeadline(deadline) {
-            .snapshot(await addingDetails(to: probed, readsTimestamps: readsTimestamps))
+            let start = SystemClock.monotonic()
+            var snapshot = await addingDetails(to: probed, since: start)
+            // A slow link needs more time than a node waits for its link probes. Repeat all requests, so that the other
+            // details are as recent as the links.
+            while snapshot.healthData.hasUnverifiedLinks,
+                SystemClock.monotonic() < start + (deadline - start) / 3,
+                (try? await Task.sleep(for: ClusterProbe.confirmationInterval)) != nil
+            {
+                let next = await addingDetails(to: probed, since: start)
+                if !Task.isCancelled { snapshot = next }
+            }
+            if readsTimestamps { snapshot.maxTimestamps = await maxTimestamps(in: snapshot) }
+            return .snapshot(snapshot)
         }
     }
 
-    private func addingDetails(to probed: ClusterSnapshot, readsTimestamps: Bool) async
+    /// Returns `probed` with the nodes' health data and the topics.
+    ///
+    /// - Parameter start: The time from which link probes count.
+    private func addingDetails(to probed: ClusterSnapshot, since start: Instant) async
         -> ClusterSnapshot
     {
-        async let controllers = observeControllers(of: probed)
+        async let controllers = observeControllers(of: probed, since: start)
         async let topics = allTopics(from: probed.source)
         var snapshot = probed
-        await addBrokers(Set(snapshot.cluster.nodes.map(\.id)), to: &snapshot)
+        await addBrokers(
+            Set(snapshot.cluster.nodes.map(\.id)), to: &snapshot, probingLinksSince: start)
         switch await topics {
         case .success(let topics): (snapshot.topics, snapshot.hasAllTopics) = (topics, true)
         case .failure(let error): snapshot.topicsFailure = error
         }
         await addReassignments(to: &snapshot)
         snapshot.nodes.merge(await controllers) { broker, _ in broker }
-        if readsTimestamps { snapshot.maxTimestamps = await maxTimestamps(in: snapshot) }
         return snapshot
     }
 
@@ -93,12 +108,16 @@ package struct ClusterInspector: Sendable {
     }
 
     /// Requests the health data and the settings of the brokers `ids`, and adds the results to `snapshot`.
-    func addBrokers(_ ids: Set<BrokerID>, to snapshot: inout ClusterSnapshot) async {
+    func addBrokers(
+        _ ids: Set<BrokerID>, to snapshot: inout ClusterSnapshot,
+        probingLinksSince start: Instant? = nil
+    ) async {
         let probed = snapshot
         let results = await concurrently(probed.cluster.nodes.filter { ids.contains($0.id) }) {
             node throws(ClientError) in
             node.isFenced
-                ? await details(ofFenced: node, in: probed) : await details(of: node, in: probed)
+                ? await details(ofFenced: node, in: probed, since: start)
+                : await details(of: node, in: probed, since: start)
         }
         for (node, result) in results {
             guard let details = result.value else { continue }
@@ -113,7 +132,9 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    private func details(of node: NodeDescription, in snapshot: ClusterSnapshot) async
+    private func details(
+        of node: NodeDescription, in snapshot: ClusterSnapshot, since start: Instant?
+    ) async
         -> BrokerDetails
     {
         var details = BrokerDetails(reachability: snapshot.reachability[node.id] ?? .notProbed)
@@ -126,7 +147,7 @@ package struct ClusterInspector: Sendable {
         }
         guard details.reachability == .reachable else { return details }
         let result = await request(to: node.address) { admin throws(ClientError) in
-            let observed = try await admin.observeNode(node.id)
+            let observed = try await admin.observeNode(node.id, probingLinksSince: start)
             let settings =
                 observed.isKafka
                 ? await Self.replicaSettings(of: node.id, admin)
@@ -143,7 +164,9 @@ package struct ClusterInspector: Sendable {
 
     /// Checks whether a fenced broker is running. If so, also requests the broker's health data, which may show why the
     /// broker is fenced.
-    private func details(ofFenced node: NodeDescription, in snapshot: ClusterSnapshot) async
+    private func details(
+        ofFenced node: NodeDescription, in snapshot: ClusterSnapshot, since start: Instant?
+    ) async
         -> BrokerDetails
     {
         let described = await request(to: node.address, within: Self.fencedTimeout) {
@@ -156,7 +179,8 @@ package struct ClusterInspector: Sendable {
                 cluster.healthReport?.brokerID == node.id
             else { return BrokerDetails(reachability: .notProbed) }
             let observed = await request(to: node.address, within: Self.fencedTimeout) {
-                admin throws(ClientError) in try await admin.observeNode(node.id)
+                admin throws(ClientError) in
+                try await admin.observeNode(node.id, probingLinksSince: start)
             }
             return BrokerDetails(
                 reachability: .reachable, node: observed.value.map { .observed($0) },
@@ -209,7 +233,8 @@ package struct ClusterInspector: Sendable {
     /// Requests the health data of the dedicated controllers. A broker forwards the request to the controllers. If the
     /// quorum is lost, the list of voters is unavailable, so the broker forwards the request to all known dedicated
     /// controllers.
-    private func observeControllers(of snapshot: ClusterSnapshot) async -> [BrokerID: NodeResponse]
+    private func observeControllers(of snapshot: ClusterSnapshot, since start: Instant) async
+        -> [BrokerID: NodeResponse]
     {
         let ids = snapshot.healthData.dedicatedControllers
         guard !ids.isEmpty || snapshot.isQuorumLost else { return [:] }
@@ -227,7 +252,7 @@ package struct ClusterInspector: Sendable {
         let connected = relays.first { !snapshot.isolatedBrokers.contains($0.id) }
         guard let relay = connected ?? relays.first else { return all(.unsupported) }
         let result = await request(to: relay.address) { admin throws(ClientError) in
-            try await admin.observeControllers(ids, through: relay.id)
+            try await admin.observeControllers(ids, through: relay.id, probingLinksSince: start)
         }
         switch result {
         case .success(let responses): return responses ?? all(.unsupported)

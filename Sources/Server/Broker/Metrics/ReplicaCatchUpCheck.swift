@@ -46,7 +46,7 @@ final class ReplicaCatchUpCheck: Sendable {
             BrokerHealthData(id: $0.id, address: "", isFenced: $0.isFenced)
         }
         cluster.topics = ClusterHealthData.topics(in: image, node.configuration.settings)
-        let count = StopSafety(cluster).partitions(awaiting: id).count
+        let count = cluster.partitions(awaiting: id).count
         guard count > 0 else {
             hasPassed.store(true, ordering: .relaxed)
             return nil

@@ -24,8 +24,8 @@ extension DescribeLogDirsHandler {
     /// Requests the health data of the dedicated controllers, and relays it to the client (docs/design/health.md). The
     /// broker acts as a relay because most clients cannot reach a controller listener.
     ///
-    /// - Parameter subjects: The node IDs of the controllers, separated by commas. If the list is empty, the broker
-    ///   queries every voter that is not a registered broker.
+    /// - Parameter subjects: The node IDs of the controllers, separated by commas. If the list has no ID, the broker
+    ///   queries every voter that is not a registered broker. The list can also request link probes.
     static func describeControllers(_ subjects: SharedBytes, _ scope: RequestScope) {
         let (context, node) = (scope.context, scope.shard.context.node)
         let requested = Set(
@@ -33,7 +33,7 @@ extension DescribeLogDirsHandler {
                 .compactMap { Int32($0) }.map { BrokerID($0) })
         scope.withControlPlane { controlPlane in
             let image = controlPlane.publisher.image
-            let targets = controllerAddresses(controlPlane.quorum.raft.voters, image, node).filter {
+            let targets = controlPlane.controllerAddresses.filter {
                 requested.isEmpty ? image.broker($0.key) == nil : requested.contains($0.key)
             }.sorted { $0.key < $1.key }
             let collector = ResultCollector<ControllerResponse>(count: targets.count) { responses in
@@ -46,41 +46,18 @@ extension DescribeLogDirsHandler {
                 context.respond(response)
             }
             for (index, target) in targets.enumerated() {
-                observeController(target.key, at: target.value, from: node) {
+                observeController(target.key, at: target.value, subjects, from: node) {
                     collector.record(index, (target.key, $0))
                 }
             }
         }
     }
 
-    /// Returns the address of each voter. If `voters` provides no address, returns the addresses of the registered
-    /// controllers instead. This happens if the quorum is static and the broker is configured with only
-    /// `controller.quorum.bootstrap.servers`.
-    private static func controllerAddresses(
-        _ voters: VoterSet, _ image: MetadataImage, _ node: Node
-    )
-        -> [BrokerID: QuorumAddress]
-    {
-        let listeners = node.configuration.controllerListenerNames
-        var addresses: [BrokerID: QuorumAddress] = [:]
-        for voter in voters.voters {
-            addresses[voter.key.id] = VoterSet.address(in: voter.endpoints, listeners: listeners)
-        }
-        guard addresses.isEmpty else { return addresses }
-        for controller in image.allControllers {
-            addresses[controller.id] = controller.endpoints.first {
-                listeners.contains($0.listener)
-            }
-            .map { QuorumAddress(host: $0.host, port: $0.port) }
-        }
-        return addresses
-    }
-
     /// Requests the health data of one controller. Call this method on the metadata loop.
     ///
     /// Each request opens a new connection, because only a new TLS handshake detects an expired certificate.
     private static func observeController(
-        _ id: BrokerID, at address: QuorumAddress, from node: Node,
+        _ id: BrokerID, at address: QuorumAddress, _ subjects: SharedBytes, from node: Node,
         then completion: @escaping (NodeResponse) -> Void
     ) {
         let loop = node.world.metadataLoop
@@ -90,7 +67,7 @@ extension DescribeLogDirsHandler {
             transport: node.world.transport,
             security: node.controllerSecurity.withExpectedNodeID(id))
         var request = DescribeQuorumRequest()
-        request.unknownTaggedFields = [RawTaggedField(tag: NodeHealthData.tag, data: .empty)]
+        request.unknownTaggedFields = [RawTaggedField(tag: NodeHealthData.tag, data: subjects)]
         connection.send(request, versions: 0...0, timeout: controllerTimeout) { result in
             loop.atEndOfIteration { connection.close() }
             switch result {

@@ -1,8 +1,10 @@
 internal import Bytes
+internal import ClusterMembership
 internal import Configuration
 package import Health
 package import LogManager
 internal import LogStorage
+internal import Metadata
 internal import Mirroring
 internal import Model
 package import Ports
@@ -17,13 +19,13 @@ internal import WireMessages
 
 extension DescribeLogDirsHandler {
     /// Responds with this node's health data, which the tools and the console evaluate (docs/design/health.md).
-    static func describeHealth(_ scope: RequestScope) {
+    static func describeHealth(_ subjects: SharedBytes, _ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
         // Record that clients can reach this broker at its advertised address. This health request proves it, because
         // the admin tools send health requests only to advertised addresses.
         shard.context.node.health.recordClient(context.header.clientID)
         let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) { shards in
-            shard.observeNode(with: shards) { field in
+            shard.observeNode(subjects, with: shards) { field in
                 var response = DescribeLogDirsResponse()
                 response.unknownTaggedFields = [field]
                 context.respond(response)
@@ -46,24 +48,43 @@ extension Shard {
     /// these saved records. A health request waits for any pending scan. The scans run once a second.
     private static let scanWaitMax = Duration.milliseconds(1_500)
 
+    /// The maximum time that a health request waits for its link probes. The tool repeats the request if a link that it
+    /// needs has no result yet.
+    private static let linkProbeWaitMax = Duration.milliseconds(300)
+
     /// Measures the disk usage, and calls `done` on this shard's loop with the node's health data, encoded as a tagged
     /// field.
+    ///
+    /// - Parameter subjects: The subjects of the request, which can include link probes.
     func observeNode(
-        with shards: [ShardHealthData], then done: @escaping (RawTaggedField) -> Void
+        _ subjects: SharedBytes, with shards: [ShardHealthData],
+        then done: @escaping (RawTaggedField) -> Void
     ) {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
-        let deadline = loop.now + Self.scanWaitMax
+        let arrival = loop.now
+        let cutoff = LinkProbe.ageMax(in: String(decoding: subjects.array, as: UTF8.self))
+            .map { arrival - $0 }
+        // The response does not depend on the metadata loop, so that a node can report that this loop is blocked.
+        if let cutoff { controlPlane?.run { $0.probeLinks(since: cutoff) } }
         func respondAfterScans() {
             // The health data reports lost records. The broker learns of such losses by scanning the set-aside store,
             // which keeps records that were removed from the logs. If a scan is pending, wait for it so that the report
             // is up to date.
-            if node.configuration.isBroker, node.state == .running,
-                node.setAside.pendingScanCount > 0, loop.now < deadline
-            {
+            let awaitsScan =
+                node.configuration.isBroker && node.state == .running
+                && node.setAside.pendingScanCount > 0 && loop.now < arrival + Self.scanWaitMax
+            let awaitsProbes =
+                cutoff != nil && loop.now < arrival + Self.linkProbeWaitMax
+                && !node.health.withLinkProbes { $0.hasFinished(requestAt: arrival) }
+            if awaitsScan || awaitsProbes {
                 loop.scheduleTimer(at: loop.now + .milliseconds(50), respondAfterScans)
                 return
             }
-            let text = NodeHealthData(of: node, storage, shards, on: loop).json.text()
+            var healthData = NodeHealthData(of: node, storage, shards, on: loop)
+            if let cutoff {
+                healthData.linkProbes = node.health.withLinkProbes { $0.probes(since: cutoff) }
+            }
+            let text = healthData.json.text()
             done(RawTaggedField(tag: NodeHealthData.tag, data: SharedBytes(utf8: text)))
         }
         DiskSpaceMonitor.refresh(storage.directories, of: node, on: loop, then: respondAfterScans)
@@ -80,6 +101,8 @@ package struct ShardHealthData: Sendable {
     let outdatedReplicas: [OutdatedReplica]
     /// The current values of the configs in `BrokerHealthData.replicaSettingNames`, including dynamic overrides.
     let replicaSettings: [String: Int]
+    let topicCount: Int
+    let shutDownBrokers: [BrokerID]
 
     package init(of shard: Shard) {
         let partitions = shard.context.isClosed ? [] : Array(shard.replicaManager.partitions.values)
@@ -100,6 +123,8 @@ package struct ShardHealthData: Sendable {
                 OutdatedReplica(partition: partition.name, obstacle: $0)
             }
         }
+        topicCount = shard.context.image.topicCount
+        shutDownBrokers = shard.context.image.allBrokers.filter(\.isInControlledShutdown).map(\.id)
         let settings = shard.context.brokerSettings
         replicaSettings = Dictionary(
             uniqueKeysWithValues: BrokerHealthData.replicaSettingNames.map {
@@ -119,7 +144,10 @@ extension NodeHealthData {
         (isBroker, isController) = (node.configuration.isBroker, node.configuration.isController)
         (uptime, stall) = (node.health.uptime(at: loop.now), node.health.stall(at: loop.now))
         unreachablePeers = node.health.unreachablePeers
-        if isBroker { replicaSettings = shards.first?.replicaSettings ?? [:] }
+        if isBroker, let shard = shards.first {
+            (replicaSettings, topicCount) = (shard.replicaSettings, shard.topicCount)
+            shutDownBrokers = shard.shutDownBrokers
+        }
         let growth = shards.reduce(into: LogGrowth()) { $0.add($1.logGrowth) }
         directories = node.configuration.directories.sorted().map { path in
             let handle = storage.directories.first { $0.path == path }

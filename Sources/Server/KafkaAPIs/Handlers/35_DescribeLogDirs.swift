@@ -31,8 +31,8 @@ enum DescribeLogDirsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        if request.unknownTaggedFields.contains(where: { $0.tag == NodeHealthData.tag }) {
-            return describeHealth(scope)
+        if let field = request.unknownTaggedFields.first(where: { $0.tag == NodeHealthData.tag }) {
+            return describeHealth(field.data, scope)
         }
         let controllersTag = NodeHealthData.controllersTag
         if let field = request.unknownTaggedFields.first(where: { $0.tag == controllersTag }) {

@@ -27,8 +27,8 @@ enum DescribeQuorumHandler {
             scope.forward()
             return
         }
-        if request.unknownTaggedFields.contains(where: { $0.tag == NodeHealthData.tag }) {
-            return scope.shard.observeNode(with: []) { field in
+        if let query = request.unknownTaggedFields.first(where: { $0.tag == NodeHealthData.tag }) {
+            return scope.shard.observeNode(query.data, with: []) { field in
                 var response = DescribeQuorumResponse(errorMessage: nil, topics: [])
                 response.unknownTaggedFields = [field]
                 context.respond(response)

@@ -66,6 +66,7 @@ public final class NodeHealth: Sendable {
     private let requestFailures = Mutex(RequestFailureTracker())
     private let sustainedFailures = Mutex(SustainedFailureTracker())
     private let openTransactions = Mutex(HangingTransactionDetector())
+    private let linkProbes = Mutex(LinkProbeTable())
 
     init(dataLoopCount: Int, metadataDirectory: String) {
         self.metadataDirectory = metadataDirectory
@@ -223,6 +224,13 @@ extension NodeHealth {
         _ peers: [UnreachablePeer], at listener: UnreachablePeer.Listener
     ) {
         state.withLock { $0.unreachablePeers[listener] = peers }
+    }
+
+    /// Gives `body` exclusive access to the node's link probes.
+    package func withLinkProbes<Result: Sendable>(_ body: (inout LinkProbeTable) -> Result)
+        -> Result
+    {
+        linkProbes.withLock { body(&$0) }
     }
 
     /// Clears the client throttling that was recorded for the health checks, because the quotas have changed.

@@ -29,11 +29,11 @@ extension ClusterHealthData {
 
     // MARK: Remedies for absent brokers
 
-    private enum ProcessState: CaseIterable {
+    enum ProcessState: CaseIterable {
         case stopped, unknown, frozen, running
     }
 
-    private func processState(of id: BrokerID) -> ProcessState {
+    func processState(of id: BrokerID) -> ProcessState {
         switch broker(id)?.reachability ?? .notProbed {
         case .reachable, .advertisedAddressUnreachable: return .running
         case .unresponsive: return .frozen
@@ -61,14 +61,22 @@ extension ClusterHealthData {
         }
     }
 
+    /// Returns true if the broker is not running and has stopped without a controlled shutdown. Only the nodes' health
+    /// data distinguishes a failure from a planned restart, so the result is false without that data.
+    func mayBeLost(_ id: BrokerID) -> Bool {
+        processState(of: id) != .running && !observedNodes.isEmpty && !shutDownBrokers.contains(id)
+    }
+
     /// Returns the remedies for replacing a broker that is permanently lost. Returns an empty list in these cases:
     ///
-    /// - The broker is running.
+    /// - Nothing indicates that the broker is lost, or the broker fetches the metadata because it is starting.
     /// - The metadata quorum is lost.
     /// - One of the broker's partitions has no leader on another broker, so a replacement could not copy the records.
     func remedies(toReplace id: BrokerID) -> [Remedy] {
         let hosted = partitions.filter { $0.replicas.contains(id) }
-        guard processState(of: id) != .running, !quorum.isLost,
+        let fetchAge = quorum.described?.timeSinceFetch(ofNode: id)
+        let isStarting = fetchAge.map { $0 <= QuorumHealthData.fetchTimeout } == true
+        guard mayBeLost(id), !isStarting, !quorum.isLost,
             hosted.allSatisfy({ ![id, .none].contains($0.leader) })
         else { return [] }
         // Suggest decommissioning the broker only if each of its replicas can move to another broker in the same rack.
@@ -254,8 +262,29 @@ extension ClusterHealthData {
 
     /// The largest clock skew that is not reported.
     private static let skewMax = Duration.seconds(5)
+    /// The largest difference between the clocks of two nodes that is not reported. The limit is far longer than an
+    /// inspection, because the nodes read their clocks at different times.
+    private static let nodeSkewMax = Duration.minutes(10)
     /// How far in the future a record timestamp may be before it is reported.
     private static let futureTimestampMax = Duration.minutes(1)
+
+    /// Reports two nodes whose clocks differ so much that one of the nodes can reject records, tokens or certificates
+    /// that the other node accepts.
+    var nodeClockFindings: [HealthFinding] {
+        let nodes = observedNodes.filter { !$0.isKafka && $0.now >= Timestamp(0) }
+        guard let slow = nodes.min(by: { $0.now < $1.now }),
+            let fast = nodes.max(by: { $0.now < $1.now }), fast.now - slow.now > Self.nodeSkewMax
+        else { return [] }
+        return [
+            HealthFinding(
+                .warning, .clockSkew,
+                "The clocks of nodes \(brokerIDList([slow.id, fast.id])) differ, so a failover can change which "
+                    + "timestamps, tokens and certificates are accepted.",
+                evidence:
+                    "node \(fast.id.rawValue) is \((fast.now - slow.now).rounded) ahead of node \(slow.id.rawValue)",
+                remedies: [.synchronizeClocks])
+        ]
+    }
 
     /// Reports the clocks that differ from the clock of the machine that runs the health checks. These findings have
     /// only the severity `note`, because the error may be in the clock of that machine.

@@ -163,7 +163,7 @@ extension DirectoryHealthData {
         bytes.map { $0.free >= Self.sufficientFreeBytes && $0.freeShare < Self.lowShare } ?? false
     }
 
-    fileprivate var isExhausted: Bool {
+    var isExhausted: Bool {
         inodeLevel == .exhausted || byteLevel(logBytes: 0) == .exhausted
     }
 

@@ -70,10 +70,15 @@ extension ClusterHealthData {
         let wait = cause.awaited.isEmpty ? "" : " wait for broker \(brokerIDList(cause.awaited))"
         let restore: [Remedy] =
             cause.awaited.isEmpty ? [.repairReplicaDirectories] : remedies(toRestore: cause.awaited)
+        // A broker whose request has timed out may still have the records. Without a quorum leader, the metadata is
+        // stale and no election is possible.
+        let isLossPlausible =
+            !quorum.isLost && !cause.awaited.contains { processState(of: $0) == .frozen }
         return HealthFinding(
             .error, .leaderless,
             "\(counted(names.count, "partition", "has", "have")) no leader\(reason)",
-            evidence: abbreviatedList(names) + wait, remedies: restore + [lastResort]
+            evidence: abbreviatedList(names) + wait,
+            remedies: restore + (isLossPlausible ? [lastResort] : [])
         ).about(partitions: names)
     }
 
@@ -159,7 +164,7 @@ extension ClusterHealthData {
             }
             missing.formUnion(absent)
         }
-        let stopped = missing.filter { broker($0)?.reachability != .reachable }.sorted()
+        let stopped = missing.filter(mayBeLost).sorted()
         let replace: [Remedy] = stopped.isEmpty ? [] : [.replaceBrokers(stopped)]
         return outOfSync.sorted { $0.key < $1.key }.map { underReplicationFinding($1, on: $0) }
             + belowMinISRFindings(belowMinimum, remedies(toRestore: missing.sorted()) + replace)

@@ -108,11 +108,17 @@ extension ClusterHealthData {
         return failures.contains(.serverAbsent) && !failures.contains(.timeout)
     }
 
+    /// True if a majority of the voters has returned its health data. The metadata is then intact.
+    private var isMajorityRunning: Bool {
+        let voters = knownVoters
+        return observedNodes.count { voters.contains($0.id) } * 2 > voters.count
+    }
+
     /// Returns the remedies for a lost metadata quorum.
     ///
     /// The remedies include `martlet storage recover-quorum` only if at least one node is known to be down. They omit
-    /// that command if the cause is an invalid certificate, a stalled node or a broken connection, because the metadata
-    /// is then still intact.
+    /// that command if a majority of the voters is running, or if the cause is an invalid certificate, because the
+    /// metadata is then still intact.
     private func remedies(
         forQuorumLoss absent: Set<BrokerID>, stalled: Set<BrokerID>, brokenLinks: [BrokenLink]
     ) -> [Remedy] {
@@ -128,7 +134,7 @@ extension ClusterHealthData {
         let unexplained = absent.subtracting(stalled).union(brokenLinks.map(\.target.id))
         guard isSeparated || !stalled.isEmpty, unexplained.isSubset(of: responding) else {
             return remedies(toRestoreVoters: absent.union(stalled)) + network
-                + (hasOnlyAbsentNodes ? [.recoverQuorum] : [])
+                + (hasOnlyAbsentNodes && !isMajorityRunning ? [.recoverQuorum] : [])
         }
         return (stalled.isEmpty ? [] : [.examineRunningNodes(stalled.sorted())]) + network
     }

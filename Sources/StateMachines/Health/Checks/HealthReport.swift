@@ -19,10 +19,12 @@ package struct HealthReport: Sendable {
             cluster.certificateFindings, cluster.quorumLossFindings, cluster.listenerFindings,
             cluster.agreementFindings, cluster.brokerProblemFindings, cluster.stallFindings,
             cluster.diskFindings, cluster.slowReplicaFindings, cluster.voterFindings,
-            cluster.voterLinkFindings, cluster.brokerLinkFindings, cluster.leaderlessFindings,
+            cluster.voterLinkFindings, cluster.brokerLinkFindings, cluster.controllerLinkFindings,
+            cluster.leaderlessFindings,
             cluster.unresponsiveReplicaFindings,
             cluster.underReplicationFindings, cluster.recordFindings, cluster.tieredStorageFindings,
-            cluster.clientFindings, cluster.settingFindings, cluster.clockFindings,
+            cluster.clientFindings, cluster.settingFindings, cluster.nodeClockFindings,
+            cluster.clockFindings,
             cluster.mirrors.flatMap(\.findings), cluster.fenceFindings,
             cluster.missingHealthDataFindings,
         ]
@@ -136,7 +138,7 @@ extension ClusterHealthData {
                     reason: gap, remedies: [.reachController(id)]
                 ).about(broker: id))
         }
-        return findings + unknownConfigFindings + kafkaNodeFindings
+        return findings + unverifiedLinkFindings + unknownConfigFindings + kafkaNodeFindings
     }
 
     /// Reports the configs that the health checks could not read.

@@ -109,6 +109,10 @@ extension Remedy {
         )
     }
 
+    static let checkLinks = keepingData(
+        "check the advertised listeners of these nodes, their credentials, and the firewall rules between them"
+    )
+
     static let correctBootstrapServers = keepingData(
         "correct the list of bootstrap servers, or find out which node was formatted with a new cluster ID"
     )

@@ -26,6 +26,9 @@ package struct ClusterHealthData: Sendable {
     /// The registered brokers, sorted by ID.
     package var brokers: [BrokerHealthData] = []
     package var quorum = QuorumState.unknown(reason: "the quorum was not described")
+    /// The voters that have caught up with the quorum leader since the collection began. Only the tools that decide
+    /// whether a node is safe to stop wait for that event, so the value is otherwise nil.
+    package var caughtUpVoters: Set<BrokerID>?
     /// The view of the cluster that each queried server has returned. The health checks compare these views with each
     /// other.
     package var servers: [ServerHealthData] = []
@@ -58,6 +61,9 @@ package struct ClusterHealthData: Sendable {
     }
 
     package func broker(_ id: BrokerID) -> BrokerHealthData? { brokers.first { $0.id == id } }
+
+    /// The brokers that have begun a controlled shutdown and have not registered again.
+    var shutDownBrokers: Set<BrokerID> { Set(observedNodes.flatMap(\.shutDownBrokers)) }
 
     /// The dedicated controllers whose health data could not be fetched, each with the reason. The list is sorted by
     /// node ID.

@@ -39,6 +39,14 @@ extension NodeHealthData {
         (outdatedReplicas, sustainedFailures) = (outdated, sustained)
         scrapeAge = json.duration("scrapeAgeMs")
         setAside = SetAsideSummary.all(in: summary)
+        // A malformed list counts as empty, so that every link counts as unverified.
+        linkProbes = json["linkProbes"]?.array.map { _ in
+            json.elements("linkProbes", LinkProbe.init(_:)) ?? []
+        }
+        topicCount = json.integer("topicCount").map { Int(clamping: max(0, $0)) }
+        shutDownBrokers = (json["shutDownBrokers"]?.array ?? []).compactMap {
+            $0.number?.int64.flatMap { Int32(exactly: $0) }.map { BrokerID($0) }
+        }
     }
 
     /// The JSON form in which a node sends its health data.
@@ -60,7 +68,9 @@ extension NodeHealthData {
             "outdatedReplicas": outdatedReplicas.map(\.json),
             "setAside": setAside.map(\.line).joined(separator: "\n"),
             "tieredPartitions": tieredPartitions.map(\.wireValue), "mirrors": mirrors.map(\.json),
-            "fencedTopics": fencedTopics,
+            "fencedTopics": fencedTopics, "topicCount": topicCount,
+            "linkProbes": linkProbes.map { JSONValue.array($0.map(\.json)) },
+            "shutDownBrokers": shutDownBrokers.map(\.rawValue),
         ]
     }
 }
@@ -164,6 +174,27 @@ extension UnreachablePeer {
 
     fileprivate var json: JSONValue {
         ["id": id.rawValue, "listener": listener.rawValue, "address": address, "cause": cause]
+    }
+}
+
+extension LinkProbe {
+    fileprivate init?(_ json: JSONValue) {
+        guard let id = json.integer("id").flatMap({ Int32(exactly: $0) }),
+            let listener = UnreachablePeer.Listener(rawValue: json["listener"]?.string ?? ""),
+            let address = json["address"]?.string, let isConnected = json["isConnected"]?.bool
+        else { return nil }
+        let failure = json["cause"]?.string.map { Outcome.failed(cause: $0) }
+        self.init(
+            target: Target(id: BrokerID(id), listener: listener, address: address),
+            outcome: isConnected ? .connected : failure ?? .unfinished)
+    }
+
+    fileprivate var json: JSONValue {
+        let cause: String? = if case .failed(let cause) = outcome { cause } else { nil }
+        return [
+            "id": target.id.rawValue, "listener": target.listener.rawValue,
+            "address": target.address, "isConnected": outcome == .connected, "cause": cause,
+        ]
     }
 }
 

@@ -67,6 +67,12 @@ package struct NodeHealthData: Hashable, Sendable {
     /// stalled.
     package var stall: String?
     package var unreachablePeers: [UnreachablePeer] = []
+    /// The results of the link probes. Nil if no probes were requested, or if the node runs Apache Kafka.
+    package var linkProbes: [LinkProbe]?
+    /// The number of topics in the broker's metadata, or nil if that number is unknown.
+    package var topicCount: Int?
+    /// The brokers that have begun a controlled shutdown and have not registered again.
+    package var shutDownBrokers: [BrokerID] = []
     /// The values of the configs in `BrokerHealthData.replicaSettingNames`. Empty for a dedicated controller.
     package var replicaSettings: [String: Int] = [:]
     package var directories: [DirectoryHealthData] = []

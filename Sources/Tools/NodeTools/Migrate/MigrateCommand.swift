@@ -63,10 +63,12 @@ package enum MigrateCommand: Tool {
             ? arguments.without("command-config").renaming(
                 "controller-config", to: "command-config")
             : arguments
+        let client = try host.probeConfiguration(arguments)
         return MigrationObserver(
-            client: try host.probeConfiguration(arguments),
+            client: client,
             controllerClient: try host.clientConfiguration(controllerArguments),
-            runtime: try host.runtime())
+            runtime: try host.runtime(),
+            inspectionTimeout: host.inspectionTimeout(client, arguments))
     }
 
     // MARK: check

@@ -4,8 +4,8 @@ internal import Model
 internal import Platform
 internal import ToolKit
 
-/// Collects the input of `StopSafety` and the implementation of each node. It sends only standard read-only requests,
-/// so it works against Kafka, Martlet and mixed clusters.
+/// Collects the health data that decides whether a node is safe to stop, and the implementation of each node. The
+/// observer sends only read-only requests, and works against Kafka, Martlet and mixed clusters.
 struct MigrationObserver: Sendable {
     /// The state of the cluster at one time.
     struct Observation: Sendable {
@@ -30,44 +30,47 @@ struct MigrationObserver: Sendable {
     }
 
     let probe: ClusterProbe
+    private let inspector: ClusterInspector
+    private let inspectionTimeout: Duration
     /// The settings for connections to controller listeners.
     private let controllerClient: ClientConfiguration
     private let runtime: ClientRuntime
 
     /// How long a voter may take to show that it is running. An idle voter fetches at least every 500 ms.
-    private static let voterFetchTimeout = Duration.seconds(2)
+    private static let voterFetchTimeout = Duration.seconds(5)
     private static let quorumPollInterval = Duration.milliseconds(200)
     private static let controllerTimeout = Duration.seconds(3)
-    /// The number of topics in one DescribeConfigs request.
-    private static let topicsPerRequest = 500
 
-    init(client: ClientConfiguration, controllerClient: ClientConfiguration, runtime: ClientRuntime)
-    {
-        probe = ClusterProbe(client, runtime: runtime, topics: .all)
+    /// - Parameter inspectionTimeout: The time limit for collecting the health data once.
+    init(
+        client: ClientConfiguration, controllerClient: ClientConfiguration, runtime: ClientRuntime,
+        inspectionTimeout: Duration
+    ) {
+        probe = ClusterProbe(client, runtime: runtime, topics: .none)
+        inspector = ClusterInspector(client: client, runtime: runtime)
         self.controllerClient = controllerClient
-        self.runtime = runtime
+        (self.runtime, self.inspectionTimeout) = (runtime, inspectionTimeout)
     }
 
     /// Returns the cluster's current state.
     ///
     /// - Parameter identifiesNodes: False to omit the requests that determine whether each node runs Martlet or Kafka.
     func observe(identifiesNodes: Bool = true) async throws(Failure) -> Observation {
-        let first = try Self.snapshot(await probe.run(isQuick: true))
+        var first = try Self.snapshot(await probe.run())
+        // The first round has short timeouts, which a slow network can exceed.
+        if first.quorum.error?.isTimeout == true, !first.isQuorumLost {
+            first = try Self.snapshot(await probe.run())
+        }
         let caughtUp = await caughtUpVoters(since: first)
-        // The partitions are read after the wait for the voters, so that they are as recent as possible.
-        var snapshot = try Self.snapshot(await probe.run())
-        let reachable = snapshot.unfencedBrokers.filter {
-            snapshot.reachability[$0.id] == .reachable
-        }
-        if let source = reachable.first?.address {
-            await addMinInSync(to: &snapshot, from: source)
-            if snapshot.quorum.error == nil { await addReassignments(to: &snapshot, from: source) }
-        }
+        // The health data is collected after the wait for the voters, so that it is as recent as possible.
+        var snapshot = try await inspect()
+        // The listing also lacks a topic that was created or deleted during the inspection.
+        if snapshot.healthData.hiddenTopicCount > 0 { snapshot = try await inspect() }
         guard identifiesNodes else {
             return Observation(snapshot: snapshot, caughtUpVoters: caughtUp, implementations: [:])
         }
         var implementations = await controllerImplementations(snapshot)
-        for node in reachable {
+        for node in snapshot.reachableBrokers {
             let result = await probe.request(to: node.address) { admin throws(ClientError) in
                 try await admin.apiVersions()
             }
@@ -77,17 +80,9 @@ struct MigrationObserver: Sendable {
             snapshot: snapshot, caughtUpVoters: caughtUp, implementations: implementations)
     }
 
-    private func addReassignments(to snapshot: inout ClusterSnapshot, from source: ServerAddress)
-        async
-    {
-        let result = await probe.request(to: source) { admin throws(ClientError) in
-            try await admin.listReassignments()
-        }
-        switch result {
-        case .success(let moves):
-            for move in moves { snapshot.addingReplicas[move.partition] = Set(move.adding) }
-        case .failure(let error): snapshot.topicsFailure = error
-        }
+    private func inspect() async throws(Failure) -> ClusterSnapshot {
+        let deadline = SystemClock.monotonic() + inspectionTimeout
+        return try Self.snapshot(await inspector.inspect(using: probe, until: deadline))
     }
 
     private static func snapshot(_ outcome: ClusterProbe.Outcome) throws(Failure) -> ClusterSnapshot
@@ -98,49 +93,24 @@ struct MigrationObserver: Sendable {
         }
     }
 
-    /// Returns one setting of each topic. Topics whose configuration the client may not read are omitted.
-    private func topicSetting(
-        _ name: String, of topics: [Identifier], from source: ServerAddress
-    ) async throws(ClientError) -> [Identifier: String] {
-        var values: [Identifier: String] = [:]
-        for start in stride(from: 0, to: topics.count, by: Self.topicsPerRequest) {
-            let some = Array(topics[start...].prefix(Self.topicsPerRequest))
-            let result = await probe.request(to: source) { admin throws(ClientError) in
-                try await admin.topicConfig(name, of: some)
-            }
-            values.merge(try result.get()) { $1 }
-        }
-        return values
-    }
-
-    private func addMinInSync(to snapshot: inout ClusterSnapshot, from source: ServerAddress) async
-    {
-        do {
-            let values = try await topicSetting(
-                "min.insync.replicas", of: snapshot.topics.map(\.description.name), from: source)
-            snapshot.topics = snapshot.topics.map { topic in
-                ClusterSnapshot.Topic(
-                    description: topic.description,
-                    minInSync: values[topic.description.name].flatMap { Int($0) },
-                    allowsUncleanElection: topic.allowsUncleanElection)
-            }
-        } catch {
-            snapshot.topicsFailure = error
-        }
-    }
-
     /// Returns the voters that catch up with the leader after `snapshot` was taken. All times are from the leader's
     /// clock, so the result does not depend on the clock of this machine.
     private func caughtUpVoters(since snapshot: ClusterSnapshot) async -> Set<BrokerID> {
         guard case .success(let before) = snapshot.quorum,
             let start = before.voters.map(\.lastCaughtUp).max(),
-            let source = snapshot.unfencedBrokers.first(where: {
-                snapshot.reachability[$0.id] == .reachable
+            let source = snapshot.reachableBrokers.first(where: {
+                !snapshot.isolatedBrokers.contains($0.id)
             })
         else { return [] }
+        // Do not wait for a voter that has already been silent for longer than the wait.
+        let awaited = before.voters.map(\.id).filter { id in
+            before.healthData.timeSinceFetch(ofNode: id).map { $0 <= Self.voterFetchTimeout }
+                == true
+        }
         let deadline = SystemClock.monotonic() + Self.voterFetchTimeout
         var caughtUp: Set<BrokerID> = []
-        while caughtUp.count < before.voters.count, SystemClock.monotonic() < deadline,
+        while !caughtUp.isSuperset(of: awaited + [before.leaderID]),
+            SystemClock.monotonic() < deadline,
             await pause(for: Self.quorumPollInterval)
         {
             let result = await probe.request(to: source.address) { admin throws(ClientError) in

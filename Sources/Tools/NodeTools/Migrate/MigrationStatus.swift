@@ -49,8 +49,8 @@ struct MigrationStatus: Sendable {
         lostNodes: Set<BrokerID> = []
     ) {
         let (snapshot, implementations) = (observation.snapshot, observation.implementations)
-        let safety = StopSafety(
-            snapshot.healthData, caughtUpVoters: observation.caughtUpVoters, lostNodes: lostNodes)
+        var cluster = snapshot.healthData
+        cluster.caughtUpVoters = observation.caughtUpVoters
         let quorum = snapshot.quorum.value
         let brokers = Set(snapshot.cluster.nodes.map(\.id))
         let voters = Set(quorum?.voters.map(\.id) ?? [])
@@ -61,7 +61,7 @@ struct MigrationStatus: Sendable {
                 id: id, isBroker: brokers.contains(id), isController: voters.contains(id),
                 isActiveController: quorum?.leaderID == id,
                 implementation: implementations[id] ?? .unknown(reason: "the node did not respond"),
-                obstacles: safety.obstacles(toStopping: id).filter {
+                obstacles: cluster.obstacles(toStopping: id, lostNodes: lostNodes).filter {
                     !(acceptsDowntime && $0.isPermanent)
                 })
         }
@@ -115,9 +115,7 @@ struct MigrationStatus: Sendable {
         let sentence =
             switch verdict(for: id) {
             case .safe: "It is safe to stop \(subject ?? "any one node") now."
-            case .notNow:
-                "It is not safe to stop \(subject ?? "some nodes") now. If a node will not return, name it with "
-                    + "--lost-node."
+            case .notNow: "It is not safe to stop \(subject ?? "some nodes") now."
             case .never:
                 "Stopping \(subject ?? "some nodes") causes downtime. Add replicas or controllers, "
                     + "or pass --accept-downtime."

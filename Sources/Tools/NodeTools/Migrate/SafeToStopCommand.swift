@@ -39,7 +39,8 @@ package enum SafeToStopCommand: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let client = try host.probeConfiguration(arguments)
         let observer = MigrationObserver(
-            client: client, controllerClient: client, runtime: try host.runtime())
+            client: client, controllerClient: client, runtime: try host.runtime(),
+            inspectionTimeout: host.inspectionTimeout(client, arguments))
         return try await run(arguments, on: host, using: observer, namesImplementations: false)
     }
 

@@ -46,9 +46,15 @@ extension ToolContext {
     package func inspectionDeadline(_ configuration: ClientConfiguration, _ arguments: Arguments)
         -> Instant
     {
-        SystemClock.monotonic()
-            + (arguments.has("timeout-ms")
-                ? configuration.operationTimeout : ClusterInspector.defaultTimeout)
+        SystemClock.monotonic() + inspectionTimeout(configuration, arguments)
+    }
+
+    /// Returns the time limit of one inspection of the cluster.
+    package func inspectionTimeout(_ configuration: ClientConfiguration, _ arguments: Arguments)
+        -> Duration
+    {
+        arguments.has("timeout-ms")
+            ? configuration.operationTimeout : ClusterInspector.defaultTimeout
     }
 
     /// Returns a connected admin client for a tool that diagnoses the cluster itself.

@@ -86,6 +86,33 @@ extension ClusterHealthData {
                 observers: observers))
     }
 
+    /// Gives every node a successful link probe to every other broker and voter.
+    mutating func probeLinks() {
+        let voters = quorum.described?.voters.map(\.id) ?? []
+        for node in observedNodes {
+            let targets =
+                (node.isBroker ? brokers : []).map {
+                    LinkProbe.Target(id: $0.id, listener: .broker, address: "h")
+                } + voters.map { LinkProbe.Target(id: $0, listener: .controller, address: "h") }
+            self[node: node.id.rawValue].linkProbes = targets.filter { $0.id != node.id }.map {
+                LinkProbe(target: $0, outcome: .connected)
+            }
+        }
+    }
+
+    /// Replaces the outcome of one link probe. The other link probes succeed unless an earlier call has changed them.
+    mutating func setProbe(
+        from source: Int32, to target: Int32, at listener: UnreachablePeer.Listener,
+        _ outcome: LinkProbe.Outcome = .failed(cause: "authentication failed")
+    ) {
+        if self[node: source].linkProbes == nil { probeLinks() }
+        let probes = self[node: source].linkProbes?.map { probe in
+            probe.target.id.rawValue == target && probe.target.listener == listener
+                ? LinkProbe(target: probe.target, outcome: outcome) : probe
+        }
+        self[node: source].linkProbes = probes
+    }
+
     mutating func setFree(bytes: Int64, lasting timeLeft: Duration? = nil) {
         self[node: 1].directories[0].bytes = Capacity(
             total: 100 << 20, free: bytes, timeLeft: timeLeft)

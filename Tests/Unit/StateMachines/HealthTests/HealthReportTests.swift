@@ -26,6 +26,8 @@ struct HealthReportTests {
             ("the offsets of a group cannot be read", .unverified),
             ("the quorum may not be described", .unverified),
             ("a controller was not queried", .unverified),
+            ("a link probe has timed out", .unverified),
+            ("a node has not started its link probes", .unverified),
             ("a killed node", .degraded), ("a voter has a new disk", .degraded),
             ("a full disk", .unavailable), ("lost records", .unavailable),
         ]
@@ -187,6 +189,11 @@ struct RemedyTests {
         // Each row has a situation, a text that its remedies contain, and a text that they lack.
         let rows = [
             ("a killed node", "start broker 3", "decommission"),
+            ("a killed node", "replace broker 3", "DATA LOSS"),
+            ("a broker is restarted", "start broker 3", "replace broker"),
+            ("the eligible replica does not respond in time", "check the process", "DATA LOSS"),
+            ("a partition has no leader while the quorum is lost", "is running", "DATA LOSS"),
+            ("two of three voters run but cannot log in to each other", "start", "DATA LOSS"),
             ("a fenced broker that runs", "node 3 is running", "start broker"),
             ("two running followers lag", "nodes 2, 3 are running", "start broker"),
             ("a frozen leader", "check the process of broker 2", "start broker"),
@@ -220,6 +227,15 @@ struct RemedyTests {
             let text = remedies(in: .named(name))
             #expect(text.contains(present) && !text.contains(absent), "\(name): \(text)")
         }
+    }
+
+    @Test func `a replacement is not advised without the health data of the nodes`() {
+        let situation = Situation("", "") {
+            $0.kill(3)
+            $0.setISR(1)
+            $0.nodes = [:]
+        }
+        #expect(!remedies(in: situation).contains("replace broker"))
     }
 
     @Test

@@ -37,6 +37,34 @@ extension Situation {
         Situation("a broker cannot reach another broker", "warning peer-unreachable") {
             $0.cut(from: 1, to: 2, at: .broker)
         },
+        Situation("all link probes succeed", "") { $0.probeLinks() },
+        Situation("a link probe to a node that has just started fails", "warning peer-unreachable")
+        {
+            $0[node: 2].uptime = .seconds(1)
+            $0.setProbe(from: 1, to: 2, at: .broker)
+        },
+        Situation("a link probe between two voters fails", "warning quorum-majority") {
+            $0.setProbe(from: 2, to: 3, at: .controller)
+        },
+        Situation("a broker cannot reach a standby controller", "warning peer-unreachable") {
+            $0.useDedicatedController()
+            $0.setProbe(from: 3, to: 4, at: .controller)
+        },
+        Situation("a link probe has timed out", "warning broker-unknown") {
+            $0.setProbe(from: 2, to: 3, at: .controller, .init(failure: "the request timed out"))
+        },
+        Situation("a node has not started its link probes", "warning broker-unknown") {
+            $0[node: 2].linkProbes = []
+        },
+        Situation(
+            "two of three voters run but cannot log in to each other", "error quorum-majority"
+        ) {
+            $0.setProbe(from: 2, to: 3, at: .controller)
+            $0.quorum = .noLeader
+            $0.brokers.removeFirst()
+            $0.topics = []
+            $0.nodes[BrokerID(1)] = .failed(reason: "Connection refused")
+        },
         Situation("the network separates all running voters", "error quorum-majority") {
             $0.quorum = .noLeader
             for (source, target): (Int32, Int32) in [(1, 2), (2, 3), (3, 1)] {

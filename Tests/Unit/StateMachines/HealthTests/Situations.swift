@@ -79,6 +79,16 @@ extension Situation {
             $0.brokers[1].duplicateAddress = "x"
         },
         Situation("a skewed clock", "note clock-skew") { $0.now = Timestamp(110_000) },
+        Situation("the clocks of two nodes differ", "warning clock-skew") {
+            $0[node: 2].now = Timestamp(7_300_000)
+        },
+        Situation(
+            "a broker is restarted",
+            "warning fenced-broker, warning quorum-majority, warning under-replicated"
+        ) {
+            $0.kill(3)
+            $0[node: 1].shutDownBrokers = [BrokerID(3)]
+        },
         Situation("future timestamps", "note clock-skew") {
             $0.maxTimestamps = [($0.partition.name, Timestamp(200_000))]
         },
@@ -325,6 +335,23 @@ extension Situation {
             $0.fence(3)
             $0.setISR()
             ($0.partition.leader, $0.partition.eligibleLeaders) = (.none, [BrokerID(3)])
+        },
+        Situation(
+            "the eligible replica does not respond in time",
+            "warning fenced-broker, error leaderless"
+        ) {
+            $0.fence(3, .unresponsive(reason: "no response"))
+            $0.setISR()
+            ($0.partition.leader, $0.partition.eligibleLeaders) = (.none, [BrokerID(3)])
+        },
+        Situation(
+            "a partition has no leader while the quorum is lost",
+            "error quorum-majority, warning fenced-broker, error leaderless"
+        ) {
+            $0.fence(3, .reachable)
+            $0.setISR()
+            ($0.partition.leader, $0.partition.eligibleLeaders) = (.none, [BrokerID(3)])
+            $0.quorum = .noLeader
         },
         Situation("writes fail briefly", "") { $0.fail(.write, seconds: 9) },
         Situation("writes keep failing", "error writes-failing") { $0.fail(.write, seconds: 10) },

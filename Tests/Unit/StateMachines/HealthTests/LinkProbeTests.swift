@@ -1,0 +1,44 @@
+import Model
+import Testing
+
+@testable import Health
+
+@Suite("The link probes of a node")
+struct LinkProbeTests {
+    private let target = LinkProbe.Target(id: BrokerID(2), listener: .broker, address: "h:2")
+
+    private func time(_ seconds: Int) -> Instant { .zero + .seconds(seconds) }
+
+    @Test func `a probe that began before the inspection does not count and is repeated`() {
+        var table = LinkProbeTable()
+        _ = table.start([target], since: time(0), at: time(0))
+        let whileInFlight = table.start([target], since: time(1), at: time(1))
+        #expect(whileInFlight == [] && !table.hasFinished(requestAt: time(1)))
+        table.probeEnded(target, startedAt: time(0), .connected)
+        #expect(table.probes(since: time(0)).map(\.outcome) == [.connected])
+        #expect(table.probes(since: time(1)).map(\.outcome) == [.unfinished])
+        let afterwards = table.start([target], since: time(1), at: time(2))
+        #expect(afterwards == [target])
+    }
+
+    @Test func `a repeated request probes a target again only if its probe has failed`() {
+        for (outcome, count): (LinkProbe.Outcome, Int) in [
+            (.connected, 0), (.failed(cause: "x"), 1),
+        ] {
+            var table = LinkProbeTable()
+            _ = table.start([target], since: time(0), at: time(0))
+            table.probeEnded(target, startedAt: time(0), outcome)
+            #expect(table.hasFinished(requestAt: time(0)) && !table.hasFinished(requestAt: time(1)))
+            let repeated = table.start([target], since: time(0), at: time(1))
+            #expect(repeated.count == count)
+        }
+    }
+
+    @Test func `a request asks for probes only with a valid age`() {
+        #expect(
+            LinkProbe.ageMax(in: "11,12," + LinkProbe.subject(ageMax: .seconds(2))) == .seconds(2))
+        for subjects in ["", "11", "links=", "links=-1", "links=99999999999999999999"] {
+            #expect(LinkProbe.ageMax(in: subjects) == nil)
+        }
+    }
+}
