@@ -261,9 +261,9 @@ capture-histories: $(if $(BINARY),,executables) python ## capture 300 generated 
 	  MARTLET_HISTORIES=$(or $(SEEDS),1-300) MARTLET_HISTORY_RESULTS=$(or $(RESULTS),/dev/null) xargs -P 3 -I DATABASE \
 	  $(PYTEST) --binary $(or $(BINARY),$(TESTED)) --time-limit=14400 Tests/Integration/Connectors/test_capture_histories.py::WithDATABASE
 
-game-day: executables python ## break 100 clusters, and compare the verdict of `martlet status` with their clients, as root; SEEDS=a-b JOBS=n
+game-day: executables python ## break 100 clusters, and compare `martlet status` and `safe-to-stop` with their clients, as root; SEEDS=a-b JOBS=n NODES=3
 	cd Tests/Integration && MARTLET_BINARY=$(abspath $(TESTED)) $(abspath $(PYTHON)) -m support.game_day \
-	  $(if $(SEEDS),--seeds $(SEEDS)) $(if $(JOBS),--jobs $(JOBS))
+	  $(if $(SEEDS),--seeds $(SEEDS)) $(if $(JOBS),--jobs $(JOBS)) $(if $(NODES),--nodes $(NODES))
 
 thread-sanitizer: test-packages python ## run process tests of the broker's threads under ThreadSanitizer, as root; TESTS=names, BINARY=path of a sanitized build
 	$(if $(BINARY),,@MARTLET_PROFILE=test MARTLET_TARGETS=martlet $(SWIFT_BUILD) $(DEBUG_FLAGS) --sanitize=thread \

@@ -6,6 +6,7 @@ import unittest
 from support.cluster import PORT_BASE
 from support.game_day.__main__ import describe, play_in_process
 from support.game_day.rounds import Plan, objection
+from support.game_day.stops import judge
 
 PLANS = [
     Plan(1, "missing_signing_keys", security="oauth"),
@@ -41,6 +42,14 @@ class FixedRounds(unittest.TestCase):
 
 
 class Oracle(unittest.TestCase):
+    def test_a_yes_is_wrong_if_the_stop_interrupts_a_client_and_a_no_is_wrong_if_the_cluster_is_healthy(self):
+        self.assertEqual([judge(0, False, names) for names in ([], ["commit"])], ["right yes", "wrong yes"])
+        self.assertEqual([judge(2, True, []), judge(2, False, []), judge(3, True, [])], ["wrong no", "no", "no"])
+
+    def test_differing_settings_excuse_only_the_failures_of_a_coordinator(self):
+        self.assertNotIn("wrong", judge(0, False, ["commit"], has_differing_settings=True))
+        self.assertEqual(judge(0, False, ["commit", "new producer"], has_differing_settings=True), "wrong yes")
+
     def test_only_a_verdict_that_contradicts_the_clients_is_wrong(self):
         verdicts = "healthy", "unverified", "degraded", "unavailable"
         pairs = [(clients, verdict) for clients in ("failing", "succeeding", "undecided") for verdict in verdicts]

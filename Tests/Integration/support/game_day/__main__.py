@@ -1,4 +1,4 @@
-"""Plays rounds of the game day, each in its own process, and exits with 1 if a verdict is wrong."""
+"""Plays rounds of the game day, each in its own process, and exits with 1 if a verdict or an answer is wrong."""
 
 import argparse
 import collections
@@ -45,6 +45,12 @@ def describe(result):
         line += f"\n  status: {result['tool_error']}"
     if result["clients"] == "undecided":
         line += f"\n  last error of a client: {result['last_error']}"
+    stop = result["stop"]
+    line += f"\n  safe-to-stop --node {stop['node']}: {stop['outcome']} {[each['check'] for each in stop['obstacles']]}"
+    if stop["outcome"] == "wrong no":
+        line += "".join(f"\n    {each['reason']}" for each in stop["obstacles"])
+    if stop["working"]:
+        line += f", {stop['working']} activities worked before the stop, interrupted: {stop['interrupted']}"
     if not result["objection"]:
         return line
     findings = "".join(f"\n    {each['severity']}: {each['what']} ({each['evidence']})" for each in result["findings"])
@@ -60,7 +66,7 @@ def outcome_of(result):
     return "undecided" if result["clients"] == "undecided" else f"right (clients {result['clients']})"
 
 
-def play_seeds(seeds, jobs):
+def play_seeds(seeds, jobs, nodes):
     """Prints the result of each round and a summary. Returns true if all rounds were played and none was wrong."""
     port_bases = queue.SimpleQueue()
     for job in range(jobs):
@@ -69,19 +75,20 @@ def play_seeds(seeds, jobs):
     def play_seed(seed):
         port_base = port_bases.get()
         try:
-            result = play_in_process(Plan.of(seed), port_base)
+            result = play_in_process(Plan.of(seed, nodes), port_base)
         except (AssertionError, subprocess.TimeoutExpired) as error:
             print(f"seed {seed}: {error}", flush=True)
-            return "not played"
+            return "not played", "not asked"
         finally:
             port_bases.put(port_base)
         print(describe(result), flush=True)
-        return outcome_of(result)
+        return outcome_of(result), result["stop"]["outcome"]
 
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        outcomes = collections.Counter(pool.map(play_seed, seeds))
-    print(f"{len(seeds)} rounds: " + ", ".join(f"{count} {name}" for name, count in sorted(outcomes.items())))
-    return not outcomes["wrong"] and not outcomes["not played"]
+        verdicts, answers = map(collections.Counter, zip(*pool.map(play_seed, seeds), strict=True))
+    for title, outcomes in (f"{len(seeds)} rounds", verdicts), ("safe-to-stop", answers):
+        print(f"{title}: " + ", ".join(f"{count} {name}" for name, count in sorted(outcomes.items())))
+    return not any(name.startswith(("wrong", "not played")) for name in verdicts + answers)
 
 
 def seeds_in(text):
@@ -93,10 +100,11 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", type=seeds_in, default="1-100", help="seeds and ranges, such as 1-20,31")
     parser.add_argument("--jobs", type=int, default=3 * os.cpu_count(), help="the number of concurrent rounds")
+    parser.add_argument("--nodes", type=int, choices=[1, 3], help="the number of nodes, unless a fault needs three")
     parser.add_argument("--plan", type=json.loads, help="play this round in this process, and print its result as JSON")
     options = parser.parse_args()
     if options.plan is None:
-        sys.exit(0 if play_seeds(options.seeds, options.jobs) else 1)
+        sys.exit(0 if play_seeds(options.seeds, options.jobs, options.nodes) else 1)
     # The clients of a broken cluster can block the shutdown of the interpreter, so the process ends without it.
     try:
         print(json.dumps(play(Plan(**options.plan), PORT_BASE)), flush=True)

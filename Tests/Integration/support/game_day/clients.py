@@ -15,6 +15,8 @@ OUTAGE = 30
 CALM, GAP_MAX = 20, 9
 # A new client needs many round trips, so a shorter limit would report a slow link as an outage.
 ATTEMPT_TIMEOUT = 25
+# The activities that need a group coordinator or a transaction coordinator.
+COORDINATED = {"commit", "transaction", "new consumer"}
 SILENT = logging.Logger("librdkafka", logging.CRITICAL + 1)
 
 
@@ -27,6 +29,12 @@ def repeat(action, interval):
             time.sleep(interval)
 
     threading.Thread(target=run, daemon=True).start()
+
+
+def wait_until(condition, deadline):
+    while not condition() and time.monotonic() < deadline:
+        time.sleep(0.5)
+    return condition()
 
 
 class Clients:
@@ -116,7 +124,15 @@ class Clients:
 
     def failing(self, since):
         """Returns the activities that have had no success from OUTAGE seconds before `since` until now."""
-        return [name for name, times in self.successes.items() if not times or times[-1] < since - OUTAGE]
+        return self.without_success(self.successes, since - OUTAGE)
+
+    def working(self):
+        """Returns the activities that have succeeded within the last GAP_MAX seconds."""
+        stalled = self.without_success(self.successes, time.monotonic() - GAP_MAX)
+        return [name for name in self.successes if name not in stalled]
+
+    def without_success(self, activities, since):
+        return [name for name in activities if not self.successes[name] or self.successes[name][-1] < since]
 
     def are_succeeding(self, since):
         """Returns true if all activities have worked from CALM seconds before `since` until now."""

@@ -99,6 +99,7 @@ def extreme_setting(random, heading):
 def restart_with(site, nodes, setting):
     for node in nodes:
         node.write_config(**dict([setting.split("=")]))
+    site.has_differing_settings = len(nodes) < len(site.nodes)
     site.restart(nodes)
     return f"{setting} {on(nodes)}"
 
@@ -198,7 +199,7 @@ def occupied_port(site, random):
     return on([node])
 
 
-def control_calls(site, nodes, control, value):
+def control_calls(site, nodes, control, value, is_set_at_start=False):
     """Restarts the nodes with slow_calls.c, and then sets one of the controls of that library."""
     for node in nodes:
         site.variables[node.number] |= preloaded(site.cluster, "slow_calls", MARTLET_SLOW_CALLS=node.directory)
@@ -207,18 +208,20 @@ def control_calls(site, nodes, control, value):
         with open(os.path.join(node.directory, control), "w") as file:
             file.write(str(value))
 
-    # A firewall affects only new connections, so it must exist before the node starts.
-    site.restart(nodes, set_control if control == "firewall" else lambda _: None)
+    site.restart(nodes, set_control if is_set_at_start else lambda _: None)
     for node in nodes:
         set_control(node)
     return f"{control} {value} {on(nodes)}"
 
 
-@fault(weight=2, nodes=3)
+@fault(weight=6, nodes=3)
 def firewall_between_nodes(site, random):
     target = random.choice(site.nodes)
     port = random.choice([target.port, site.cluster.controller_port(target.number)])
-    return control_calls(site, some_nodes(site, random), "firewall", port)
+    # A firewall affects only new connections. If it starts after the node, the node's open connections keep working.
+    is_early = random.random() < 0.5
+    detail = control_calls(site, some_nodes(site, random), "firewall", port, is_set_at_start=is_early)
+    return detail + ("" if is_early else ", with open connections")
 
 
 # Clocks

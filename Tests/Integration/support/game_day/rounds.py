@@ -6,9 +6,10 @@ import json
 import random
 import time
 
-from support.game_day.clients import OUTAGE, Clients, start_noise
+from support.game_day.clients import OUTAGE, Clients, start_noise, wait_until
 from support.game_day.faults import FAULTS
 from support.game_day.site import PROTOCOLS, TIMEOUT, Site
+from support.game_day.stops import ask_and_stop
 
 # The seconds after the fault at which the operator checks the cluster for the first time.
 EARLY_CHECK = 12
@@ -34,17 +35,19 @@ class Plan:
     has_noise: bool = False
 
     @classmethod
-    def of(cls, seed):
+    def of(cls, seed, nodes=None):
+        """Returns the round of a seed. `nodes` replaces the number of nodes that the seed has chosen."""
         draw = random.Random(seed)
         (name,) = draw.choices(list(FAULTS), [each.weight for each in FAULTS.values()])
         fault = FAULTS[name]
         security = fault.security or draw.choice(
             [each for each in PROTOCOLS if each != "oauth" or not fault.is_on_path]
         )
+        drawn = fault.nodes or draw.choice([1, 3])
         return cls(
             seed,
             name,
-            nodes=fault.nodes or draw.choice([1, 3]),
+            nodes=fault.nodes or nodes or drawn,
             security=security,
             shares_listener=security != "oauth" and (fault.is_on_path or draw.random() < 0.25),
             is_distant=draw.random() < 0.25,
@@ -92,12 +95,6 @@ def check(site, clients):
     }
 
 
-def wait_until(condition, deadline):
-    while not condition() and time.monotonic() < deadline:
-        time.sleep(0.5)
-    return condition()
-
-
 def play(plan, port_base):
     """Plays a round and returns its result. The clients keep running, so the process must end afterwards."""
     with contextlib.ExitStack() as stack:
@@ -121,4 +118,4 @@ def play(plan, port_base):
                 injected + UNDECIDED_AFTER,
             )
             result = check(site, clients)
-        return {**dataclasses.asdict(plan), "detail": detail, **result}
+        return {**dataclasses.asdict(plan), "detail": detail, **result, "stop": ask_and_stop(site, clients)}

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import http.server
 import os
+import subprocess
 import threading
 import time
 
@@ -58,6 +59,9 @@ class Site:
         self.plan, self.stack = plan, stack
         # True if the fault has destroyed the only replica of acknowledged records.
         self.has_lost_records = False
+        self.has_restarted = False
+        # True if the fault has changed a setting of only some of the nodes.
+        self.has_differing_settings = False
         names = ["tool", *range(1, plan.nodes + 1)] if plan.is_starved else []
         self.limits = {name: CPULimit(f"martlet-game-day-{port_base}-{name}") for name in names}
         for limit in self.limits.values():
@@ -180,6 +184,7 @@ class Site:
 
     def restart(self, nodes, while_stopped=lambda node: None):
         """Stops the nodes and starts them again. A node that rejects its new configuration stays down."""
+        self.has_restarted = True
         for node in nodes:
             node.kill() if len(nodes) > 1 else node.terminate(TIMEOUT)
         for node in nodes:
@@ -194,15 +199,18 @@ class Site:
         arguments = ["--bootstrap-server", self.cluster.bootstrap, "--alter", *entity, "--add-config", setting]
         return run("configs", *arguments, check=False).returncode == 0
 
+    def elect_preferred_leaders(self):
+        """Tries to return each partition to its preferred leader. The fault can make the election fail."""
+        election = "--election-type", "preferred", "--all-topic-partitions"
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            run("leader-election", "--bootstrap-server", self.cluster.bootstrap, *election, check=False, timeout=20)
+
     def status(self):
-        """Runs `martlet status` as the operator, and returns its completed process."""
+        return self.operate("status")
+
+    def operate(self, *words):
+        """Runs a tool with `--json` as the operator, and returns its completed process."""
         options = self.tool_options if self.plan.shares_listener else []
-        command = [
-            self.nodes[0].binary,
-            "status",
-            "--json",
-            "--bootstrap-server",
-            self.bootstrap(self.operator_listener),
-        ]
+        command = [self.nodes[0].binary, *words, "--json", "--bootstrap-server", self.bootstrap(self.operator_listener)]
         first, *rest = [*(self.limits["tool"].prefix if self.limits else []), *command, *options]
         return run(*rest, binary=first, check=False, timeout=TIMEOUT)
