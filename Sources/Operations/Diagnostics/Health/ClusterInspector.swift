@@ -50,9 +50,9 @@ package struct ClusterInspector: Sendable {
             // A slow link needs more time than a node waits for its link probes. Repeat all requests, so that the other
             // details are as recent as the links.
             while snapshot.healthData.hasUnverifiedLinks,
-                SystemClock.monotonic() < start + (deadline - start) / 3,
-                (try? await Task.sleep(for: ClusterProbe.confirmationInterval)) != nil
+                SystemClock.monotonic() < start + (deadline - start) / 3
             {
+                do { try await Task.sleep(for: ClusterProbe.confirmationInterval) } catch { break }
                 let next = await addingDetails(to: probed, since: start)
                 if !Task.isCancelled { snapshot = next }
             }
