@@ -197,10 +197,12 @@ final class HealthOracle {
         let deadline = cluster.time.now + Self.recoveryMax
         while !cluster.time.isHalted {
             let hasReplacedVoter = voters.contains { $0 == nil }
+            let hasSkewedClock = cluster.nodes.contains { $0.clock.skew != .zero }
             let problems = cluster.observeHealth().map { HealthReport($0).problems }
             let unexpected = problems?.filter { finding in
                 if finding.isOf(.voterReplaced) { return !hasReplacedVoter }
                 if finding.isOf(.quorumSize) { return voters.count != 2 }
+                if finding.isOf(.clockSkew) { return !hasSkewedClock }
                 if finding.isOf(.outdatedReplica) {
                     return !finding.partitions.allSatisfy(cluster.checker.hadOutdatedLeader)
                 }

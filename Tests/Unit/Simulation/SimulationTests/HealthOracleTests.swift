@@ -62,4 +62,12 @@ struct HealthOracleTests {
         #expect(cluster.timeline.last(.max) { $0.contains("impact=lost") }.count == 1)
         #expect(HealthOracle(watching: [], on: cluster).checkRecovery() == isLossKnown)
     }
+
+    @Test func `a clock-skew finding is expected while the clock of a node is wrong`() {
+        let cluster = SimulatedCluster(seed: 4)
+        cluster.start()
+        #expect(cluster.waitUntilAllServing(within: .seconds(5)))
+        cluster[1].clock.set(aheadBy: .seconds(2_000))
+        #expect(HealthOracle(watching: [], on: cluster).checkRecovery())
+    }
 }
