@@ -8,7 +8,8 @@ extension ClusterHealthData {
     /// Normally, each node reports its own certificates. A controller cannot do so if its invalid certificate prevents
     /// brokers from connecting. The check detects that case from the error message of the failed connection.
     var certificateFindings: [HealthFinding] {
-        observedNodes.flatMap(\.certificateFindings)
+        let nodes = observedNodes
+        return nodes.flatMap { $0.certificateFindings(at: verificationTime(for: $0, among: nodes)) }
             + failedControllers.filter { Self.reportsInvalidCertificate($0.reason) }.map {
                 id, reason in
                 HealthFinding(
@@ -19,6 +20,19 @@ extension ClusterHealthData {
                     remedies: [.renewCertificate(ofNode: id), .restartWithRenewedCertificate]
                 ).about(broker: id)
             }
+    }
+
+    /// Returns the time against which the peers and clients of `node` verify its certificates.
+    ///
+    /// That time is the median of the other nodes' clocks and this machine's clock, which stands for the clients and
+    /// breaks a tie. If the node's own clock agrees with the median, the result is the node's more recent reading.
+    private func verificationTime(for node: NodeHealthData, among nodes: [NodeHealthData])
+        -> Timestamp
+    {
+        let peers = nodes.filter { $0.id != node.id && $0.hasClockReading }
+        let times = (peers.map(\.now) + [now]).sorted()
+        let median = min(max(now, times[(times.count - 1) / 2]), times[times.count / 2])
+        return Self.clocksAgree(node.now, median) ? node.now : median
     }
 
     /// Returns true if the reason for a failed connection contains OpenSSL's message for a server certificate that
@@ -268,12 +282,17 @@ extension ClusterHealthData {
     /// How far in the future a record timestamp may be before it is reported.
     private static let futureTimestampMax = Duration.minutes(1)
 
+    /// Returns true if the difference between two clock readings is too small to report.
+    static func clocksAgree(_ first: Timestamp, _ second: Timestamp) -> Bool {
+        max(first, second) - min(first, second) <= nodeSkewMax
+    }
+
     /// Reports two nodes whose clocks differ so much that one of the nodes can reject records, tokens or certificates
     /// that the other node accepts.
     var nodeClockFindings: [HealthFinding] {
-        let nodes = observedNodes.filter { !$0.isKafka && $0.now >= Timestamp(0) }
+        let nodes = observedNodes.filter(\.hasClockReading)
         guard let slow = nodes.min(by: { $0.now < $1.now }),
-            let fast = nodes.max(by: { $0.now < $1.now }), fast.now - slow.now > Self.nodeSkewMax
+            let fast = nodes.max(by: { $0.now < $1.now }), !Self.clocksAgree(slow.now, fast.now)
         else { return [] }
         return [
             HealthFinding(
@@ -317,12 +336,15 @@ extension ClusterHealthData {
 }
 
 extension NodeHealthData {
-    /// Reports the certificates that are not valid yet, that have expired or that expire soon.
-    package var certificateFindings: [HealthFinding] {
-        prematureCertificateFindings + expiryFindings
+    /// True if `now` is a reading of the node's own clock. Apache Kafka's brokers report no time.
+    fileprivate var hasClockReading: Bool { !isKafka && now >= Timestamp(0) }
+
+    /// Reports the certificates that are not valid yet, that have expired or that expire soon at the time `now`.
+    package func certificateFindings(at now: Timestamp) -> [HealthFinding] {
+        prematureCertificateFindings(at: now) + expiryFindings(at: now)
     }
 
-    private var prematureCertificateFindings: [HealthFinding] {
+    private func prematureCertificateFindings(at now: Timestamp) -> [HealthFinding] {
         certificates.compactMap { certificate -> HealthFinding? in
             guard let start = certificate.validFrom, start > now else { return nil }
             return HealthFinding(
@@ -331,13 +353,13 @@ extension NodeHealthData {
                     + "TLS connections fail.",
                 evidence:
                     "the certificate, or a certificate that has signed it, is valid from \(start.iso8601), and the "
-                    + "node's time is \(now.iso8601)",
+                    + "current time is \(now.iso8601)",
                 remedies: [.correctClock(of: id), .renewCertificate(ofNode: id)]
             ).about(broker: id)
         }
     }
 
-    private var expiryFindings: [HealthFinding] {
+    private func expiryFindings(at now: Timestamp) -> [HealthFinding] {
         certificates.filter { $0.expiresAt - now <= $0.notice }.map { certificate in
             let (listener, expiry) = (certificate.listener, certificate.expiresAt)
             let isExpired = expiry <= now

@@ -319,7 +319,7 @@ struct NodeInspector: Sendable {
                             lifetime: context.lifetime)
                     ]
                 }
-                return observed.certificateFindings.first
+                return observed.certificateFindings(at: observed.now).first
             } catch {
                 problem = error
             }

@@ -107,6 +107,24 @@ extension Situation {
             let (start, end) = ($0.now + .hours(24), $0.now + .hours(1_000))
             $0[node: 1].certificates = [.init(listener: "SSL", expiresAt: end, validFrom: start)]
         },
+        Situation("only the clock of its node makes a certificate expire", "warning clock-skew") {
+            $0.expireCertificate(inHours: 360)
+            $0[node: 1].now = $0.now + .hours(9_600)
+        },
+        Situation(
+            "the slow clock of its node hides that a certificate has expired",
+            "error certificate-expiry, warning clock-skew"
+        ) {
+            $0.expireCertificate(inHours: 1)
+            let later = $0.now + .hours(2)
+            $0.now = later
+            for number: Int32 in [2, 3] { $0[node: number].now = later }
+            $0.setVoters(lastFetches: Array(repeating: later.rawValue, count: 3))
+        },
+        Situation("only the clock of the tool makes a certificate expire", "note clock-skew") {
+            $0.expireCertificate(inHours: 360)
+            $0.now = $0.now + .hours(9_600)
+        },
         Situation("a certificate that has just become valid", "") {
             let (start, end) = ($0.now, $0.now + .hours(1_000))
             $0[node: 1].certificates = [.init(listener: "SSL", expiresAt: end, validFrom: start)]
