@@ -34,20 +34,27 @@ extension ClusterHealthData {
         let stopped = lostNodes.union([node])
         let remaining = without(node, lostNodes: lostNodes)
         let brokenLinks = remaining.voterLinkFindings
-        let findings = HealthReport(remaining).problems.filter { finding in
+        var findings = HealthReport(remaining).problems.filter { finding in
             finding.broker.map(stopped.contains) != true
                 && (finding.forbidsStop || brokenLinks.contains(finding))
+        }
+        // The remaining nodes can agree on a wrong time, which only the clock of the node to stop reveals.
+        if remaining.nodeClockFindings.isEmpty,
+            remaining.observedNodes.contains(where: { !Self.clocksAgree($0.now, now) }),
+            case .observed(let own)? = nodes[node], Self.clocksAgree(own.now, now)
+        {
+            findings += nodeClockFindings
         }
         return layoutObstacles(without: stopped) + hiddenTopicObstacles
             + findings.map { StopObstacle($0.check, reason(for: $0, remaining, stopped)) }
     }
 
     /// The number of topics that the brokers have, but that the listing lacks. A listing omits the topics that the
-    /// principal may not describe. Apache Kafka's brokers report no count.
+    /// principal may not describe. Apache Kafka's brokers report no count, and a fenced broker's count can be stale.
     package var hiddenTopicCount: Int {
-        guard topicsFailure == nil, let count = observedNodes.compactMap(\.topicCount).min() else {
-            return 0
-        }
+        let counts = observedNodes.filter { broker($0.id)?.isFenced == false }
+            .compactMap(\.topicCount)
+        guard topicsFailure == nil, let count = counts.min() else { return 0 }
         return max(0, count - topics.count)
     }
 

@@ -107,6 +107,27 @@ struct StopObstacleTests {
         }
     }
 
+    @Test func `the only node with the right time is not safe to stop`() {
+        let rows: [([Int32], [String])] = [
+            ([2, 3], ["clock-skew"]), ([2], ["clock-skew"]), ([1], []), ([1, 2, 3], []),
+        ]
+        for (shifted, expected) in rows {
+            let found = obstacles { cluster in
+                for number in shifted { cluster[node: number].now = Timestamp(7_300_000) }
+            }
+            #expect(found == expected, "\(shifted)")
+        }
+    }
+
+    @Test func `the stale topic count of a fenced broker does not conceal hidden topics`() {
+        let found = obstacles {
+            $0.fence(1, .reachable)
+            $0[node: 1].topicCount = 0
+            $0[node: 2].topicCount = 2
+        }
+        #expect(found == ["topics-unknown"])
+    }
+
     @Test func `a remaining node must accept clients and have intact records`() {
         let rejecting = obstacles {
             $0[node: 2].sustainedFailures = [
