@@ -26,6 +26,8 @@ package struct LinkProbe: Hashable, Sendable {
     }
 
     private static let subjectPrefix = "links="
+    /// The shortest time between two probes of one target. It limits the handshakes that a client can cause.
+    fileprivate static let intervalMin = Duration.milliseconds(200)
 
     package let target: Target
     package let outcome: Outcome
@@ -37,10 +39,12 @@ package struct LinkProbe: Hashable, Sendable {
         "\(subjectPrefix)\(ageMax.inMilliseconds)"
     }
 
-    /// Returns the `ageMax` in the comma-separated subjects of a request, or nil if the request needs no probes.
+    /// Returns the `ageMax` in the comma-separated subjects of a request, or nil if the request needs no probes. The
+    /// result is at least `intervalMin`, so that a probe that is too recent to be repeated counts.
     package static func ageMax(in subjects: String) -> Duration? {
         subjects.split(separator: ",").first { $0.hasPrefix(subjectPrefix) }
-            .flatMap { UInt32($0.dropFirst(subjectPrefix.count)) }.map { .milliseconds($0) }
+            .flatMap { UInt32($0.dropFirst(subjectPrefix.count)) }
+            .map { max(Duration.milliseconds($0), intervalMin) }
     }
 }
 
@@ -62,16 +66,19 @@ package struct LinkProbeTable: Sendable {
 
     package init() {}
 
-    /// Replaces the targets, and returns the targets to probe now. The result omits a target whose probe is in flight,
-    /// and a target that a probe has reached since `cutoff`.
+    /// Replaces the targets, and returns the targets to probe now. The result omits a target whose probe is in flight
+    /// or began within `LinkProbe.intervalMin`, and a target that a probe has reached since `cutoff`.
     package mutating func start(
         _ targets: [LinkProbe.Target], since cutoff: Instant, at now: Instant
     ) -> [LinkProbe.Target] {
         let known = Dictionary(entries.map { ($0.target, $0) }) { $1 }
         entries = targets.map { known[$0] ?? Entry(target: $0) }
         startedAt = now
-        let due = entries.indices.filter {
-            entries[$0].inFlightSince == nil && entries[$0].outcome(since: cutoff) != .connected
+        let due = entries.indices.filter { index in
+            let entry = entries[index]
+            let isRecent = entry.latest.map { now - $0.start < LinkProbe.intervalMin } == true
+            return entry.inFlightSince == nil && !isRecent
+                && entry.outcome(since: cutoff) != .connected
         }
         for index in due { entries[index].inFlightSince = now }
         return due.map { targets[$0] }

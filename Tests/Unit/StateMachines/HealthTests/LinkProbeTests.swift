@@ -34,6 +34,24 @@ struct LinkProbeTests {
         }
     }
 
+    @Test func `a flood of requests causes five probes a second, and each request has a result`()
+        throws
+    {
+        let ageMax = try #require(LinkProbe.ageMax(in: "links=0"))
+        for outcome: LinkProbe.Outcome in [.connected, .failed(cause: "x")] {
+            var (table, count) = (LinkProbeTable(), 0)
+            for millisecond in 0..<1_000 {
+                let now = time(1) + .milliseconds(millisecond)
+                for due in table.start([target], since: now - ageMax, at: now) {
+                    table.probeEnded(due, startedAt: now, outcome)
+                    count += 1
+                }
+                #expect(table.probes(since: now - ageMax).map(\.outcome) == [outcome])
+            }
+            #expect(count == 5)
+        }
+    }
+
     @Test func `a request asks for probes only with a valid age`() {
         #expect(
             LinkProbe.ageMax(in: "11,12," + LinkProbe.subject(ageMax: .seconds(2))) == .seconds(2))
