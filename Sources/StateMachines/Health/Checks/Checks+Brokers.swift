@@ -24,14 +24,14 @@ extension ClusterHealthData {
 
     /// Returns the time against which the peers and clients of `node` verify its certificates.
     ///
-    /// That time is the median of the other nodes' clocks and this machine's clock, which stands for the clients and
-    /// breaks a tie. If the node's own clock agrees with the median, the result is the node's more recent reading.
+    /// That time is the median of the other nodes' clocks and this machine's clock, which stands for the clients. The
+    /// node's own clock breaks a tie, and its more recent reading is the result if that clock agrees with the median.
     private func verificationTime(for node: NodeHealthData, among nodes: [NodeHealthData])
         -> Timestamp
     {
         let peers = nodes.filter { $0.id != node.id && $0.hasClockReading }
         let times = (peers.map(\.now) + [now]).sorted()
-        let median = min(max(now, times[(times.count - 1) / 2]), times[times.count / 2])
+        let median = min(max(node.now, times[(times.count - 1) / 2]), times[times.count / 2])
         return Self.clocksAgree(node.now, median) ? node.now : median
     }
 
