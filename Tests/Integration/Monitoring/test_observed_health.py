@@ -10,6 +10,7 @@ from confluent_kafka.admin import AdminClient
 from support.cluster import PORT_BASE, Cluster, run
 from support.connect.databases import eventually
 from support.console.console_client import ConsoleClient
+from support.remedies import preloaded
 from support.security.certificates import encrypt
 from support.tcp_proxy import LatencyProxy, StallingProxy
 
@@ -136,6 +137,21 @@ class ShortLivedCertificate(HealthCase):
         self.start(cluster)
         code, report = status(cluster.bootstrap, "--command-config", certificates.properties("admin"))
         self.assertEqual((code, report["problems"]), (0, []))
+
+    def test_a_certificate_that_has_expired_only_by_the_clock_of_its_node_is_valid(self):
+        cluster = Cluster(1)
+        certificates = encrypt(cluster)
+        node = cluster.nodes[1]
+        # A node does not start if the certificate of an internal listener has expired by its clock.
+        node.properties["listeners"] += f",EXTERNAL://127.0.0.1:{cluster.port(9)}"
+        node.properties["listener.security.protocol.map"] += ",EXTERNAL:SSL"
+        node.properties["listener.name.external.ssl.keystore.location"] = certificates.make("external", days=1)
+        node.write_config()
+        shifted = preloaded(cluster, "shifted_clock", MARTLET_CLOCK_SHIFT=str(2 * 86_400))
+        node.prefix = ["env", *(f"{name}={value}" for name, value in shifted.items())]
+        self.start(cluster)
+        code, report = status(cluster.bootstrap, "--command-config", certificates.properties("admin"))
+        self.assertEqual((code, report["health"]), (0, "healthy"), report["problems"])
 
 
 class Disagreement(HealthCase):
