@@ -1,5 +1,6 @@
 public import Configuration
 internal import Health
+internal import Metadata
 public import Model
 public import Ports
 public import Telemetry

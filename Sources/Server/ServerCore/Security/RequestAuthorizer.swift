@@ -1,4 +1,5 @@
 public import Configuration
+public import Metadata
 public import Model
 public import Wire
 

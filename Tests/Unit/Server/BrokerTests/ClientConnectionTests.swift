@@ -1,4 +1,5 @@
 import Bytes
+import Metadata
 import Model
 import Ports
 import Testing

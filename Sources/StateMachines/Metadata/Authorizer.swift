@@ -1,4 +1,3 @@
-public import Metadata
 public import Model
 
 /// An immutable index of ACLs that authorizes requests, like Kafka's `StandardAuthorizer` (KIP-11, 290, 801).

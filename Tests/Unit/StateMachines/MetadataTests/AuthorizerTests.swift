@@ -1,5 +1,5 @@
+import Metadata
 import Model
-import ServerCore
 import Testing
 
 @Suite("Authorizer")
