@@ -60,8 +60,7 @@ extension Controller {
         if let known {
             if !isSameProcess { handlePreviousIncarnation(known, request, in: &draft) }
         } else {
-            // The broker may have been unregistered, which leaves no epoch to verify a clean shutdown against.
-            draft.handleUncleanShutdown(request.broker)
+            draft.handleUnknownBroker(request.broker)
         }
         let epoch = isSameProcess ? known?.epoch : nil
         var registration = BrokerRegistration(

@@ -78,6 +78,8 @@ class Contents(OneBroker):
             lambda: not self.admin("topics", "--describe", "--under-replicated-partitions", cluster=target),
         )
         self.assertIn("agree", self.admin("verify", cluster=target))
+        for node in target.nodes.values():
+            self.assertRegex(node.metrics(), r"(?m)^\w+_uncleanleaderelections_total 0$")
 
     def test_a_restored_topic_keeps_the_configs_that_it_inherited_from_the_source_broker(self):
         node = self.source.nodes[1]

@@ -41,6 +41,19 @@ extension MetadataDraft {
         }
     }
 
+    /// Handles the registration of a broker that has no current registration.
+    ///
+    /// The broker may have been unregistered, which leaves no epoch to verify a clean shutdown against. Its replicas
+    /// therefore leave the ISR and ELR. The exception is a partition that the broker leads. Only a restore from a backup
+    /// creates such a partition, and the partition has acknowledged no write since, so its leader stays eligible.
+    mutating func handleUnknownBroker(_ broker: BrokerID) {
+        removeFromISR(broker, isUnclean: true) {
+            $0.leader != broker
+                && ($0.isr.contains(broker) || $0.eligibleLeaderReplicas.contains(broker))
+        }
+        removeFromISR(broker) { $0.leader == broker }
+    }
+
     /// Reassigns the replicas of log directories that a restarted broker no longer has, because a disk was replaced or
     /// removed. These replicas lost their data, so they first leave the ISR and ELR. The last in-sync replica is
     /// reassigned only once the partition no longer relies on it (see `PartitionChangeBuilder`), because an empty log

@@ -345,6 +345,22 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
+    @Test func `the first election of a restored partition is clean`() throws {
+        var cluster = ControllerFixture(elr: true)
+        let id = UUID(high: 7, low: 7)
+        let partition = PartitionRecord(
+            partitionID: 0, topicID: id, replicas: [1, 2], isr: [1], leader: 1, leaderEpoch: 1_000,
+            partitionEpoch: 0, directories: [1, 2].map { _ in DirectoryID.migrating.uuid })
+        cluster.append([.topic(TopicRecord(name: "t", topicID: id)), .partition(partition)])
+        try cluster.start([2])
+        try cluster.register(cluster.request(1))
+        #expect(cluster.partition("t")?.line == "leader -1 isr  elr 1")
+        try cluster.heartbeat(1)
+        #expect(cluster.partition("t")?.line == "leader 1 isr 1")
+        #expect(cluster.partition("t")?.recoveryState != .recovering)
+        #expect(cluster.violations == [])
+    }
+
     @Test func `a controller registration is stored once and rejected for unsupported features`()
         throws
     {
