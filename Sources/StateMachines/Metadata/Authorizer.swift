@@ -83,25 +83,36 @@ public final class Authorizer: Sendable {
         guard hasLoadedAcls else {
             return operation == .clusterAction && settings.allowsEveryoneIfNoAclFound
         }
-        var hasAcl = false
+        let matching = rules(kind, name)
         var isAllowed = false
-        for rules in self.rules(kind, name) {
-            // Nodes need CLUSTER_ACTION for the cluster to work, so only an ACL for that operation ends its default
-            // allow.
-            hasAcl =
-                hasAcl || operation != .clusterAction
-                || rules.contains { $0.operation == .clusterAction }
+        for rules in matching {
             for rule in rules
             where matches(rule, principal, host) && rule.applies(operation) {
                 if rule.permission == .deny { return false }
                 isAllowed = true
             }
         }
-        // DELETE on the cluster resource always requires an explicit ACL, even if `allow.everyone.if.no.acl.found` is
-        // set. The reason is that this permission lets a principal delete any topic, regardless of the topic's own
-        // ACLs.
-        if kind == .cluster, operation == .delete { return isAllowed }
-        return isAllowed || !hasAcl && settings.allowsEveryoneIfNoAclFound
+        return isAllowed || allowsByDefault(operation, kind, given: matching)
+    }
+
+    /// Returns whether `allow.everyone.if.no.acl.found` grants the operation on the named resource to every principal
+    /// that no ACL denies.
+    public func allowsByDefault(
+        _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
+    ) -> Bool {
+        allowsByDefault(operation, kind, given: rules(kind, name))
+    }
+
+    private func allowsByDefault(
+        _ operation: AclOperation, _ kind: AclResourceType, given matching: [[AclBinding]]
+    ) -> Bool {
+        guard settings.allowsEveryoneIfNoAclFound else { return false }
+        // DELETE on the cluster resource always requires an explicit ACL, because this permission lets a principal
+        // delete any topic, regardless of the topic's own ACLs.
+        if kind == .cluster, operation == .delete { return false }
+        // Nodes need CLUSTER_ACTION for the cluster to work, so only an ACL for that operation ends its default allow.
+        guard operation == .clusterAction else { return matching.isEmpty }
+        return !matching.joined().contains { $0.operation == .clusterAction }
     }
 
     /// Returns whether the principal may perform the operation on at least one resource of the type, existing or not.

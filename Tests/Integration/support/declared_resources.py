@@ -103,14 +103,14 @@ class AnyBroker(ResourceFiles):
         orders["spec"] |= {"partitions": 3, "replicas": 2, "config": configs | {"retention.ms": 3600000}}
         path = self.file(orders, user("shop-clerk", "shop-", "Read"))
         self.assertEqual(self.apply(path, code=1).count("needs consent"), 2)
-        self.assertIn("Applied changes: 3.", self.apply(path, "--yes"))
+        self.assertIn("Applied changes: 4.", self.apply(path, "--yes"))
         self.converge(path)
         described = self.tool("topics", "--describe", "--topic", "shop-orders").stdout
         self.assertRegex(described, r"PartitionCount: 3\s+ReplicationFactor: 2.*retention.ms=3600000")
         self.assertEqual(self.throttles("shop-orders"), [])
 
         exported = self.tool("export", "--with-cluster-id").stdout
-        for text in "name: shop-old", "operations: [Read, Write]", "producerByteRate: 1048576", self.cluster.cluster_id:
+        for text in "name: shop-old", "operations: [Read]", "producerByteRate: 1048576", self.cluster.cluster_id:
             self.assertIn(text, exported)
         self.assertNotIn(PASSWORD, exported)
         everything = "--prune", "topics:*", "--prune", "users:*", "--prune", "settings"
@@ -120,9 +120,15 @@ class AnyBroker(ResourceFiles):
 
         scope = "--prune", "topics:shop-", "--prune", "settings"
         self.apply(path, *scope, code=1)
-        self.assertIn("Applied changes: 3.", self.apply(path, *scope, "--yes"))
+        self.assertIn("Applied changes: 2.", self.apply(path, *scope, "--yes"))
         self.converge(path, *scope)
         exported = self.tool("export").stdout
         self.assertIn("name: unrelated", exported)
         for text in "shop-old", "producerByteRate":
             self.assertNotIn(text, exported)
+
+        path = self.file(user("shop-clerk", "shop-", "Read", authentication={"type": "tls-external"}))
+        self.assertIn("delete the credentials of user shop-clerk", self.apply(path, "--dry-run", code=2))
+        self.apply(path, "--yes")
+        self.converge(path)
+        self.assertEqual(self.tool("topics", "--list", properties=self.login("shop-clerk"), check=False).returncode, 1)

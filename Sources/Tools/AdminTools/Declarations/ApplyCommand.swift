@@ -1,7 +1,6 @@
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
-internal import SASL
 package import ToolKit
 
 /// `martlet apply`: changes a cluster's topics, users, ACLs and quotas to match the definitions in a set of files. The
@@ -18,11 +17,13 @@ package enum ApplyCommand: Tool {
             "A file or a directory with KafkaTopic and KafkaUser resources, or - for standard input.",
             letter: "f", isRequired: true),
         Flag("dry-run", "Validate and print the plan. Exit with 2 if the plan has changes."),
-        Flag("yes", "Consent to changes that discard records, move keys or delete users."),
+        Flag(
+            "yes",
+            "Consent to changes that can lose records, move keys, widen access or lock out users."),
         Flag(
             "prune", .values("scope"),
             "Delete what the files do not declare: topics:PREFIX, users:PREFIX (* for all), or "
-                + "settings for the configs, ACLs, quotas and passwords of declared resources."),
+                + "settings for the configs, DENY rules and quotas of declared resources."),
         Flag("secrets-dir", .value("directory"), "Read passwords from the files SECRET/KEY in it."),
         Flag("reset-passwords", "Also set the passwords of users that already have a password."),
         Flag(
@@ -39,7 +40,7 @@ package enum ApplyCommand: Tool {
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        var options = DeclaredResources.Options()
+        var options = DeclaredResources.Options(client: try host.clientConfiguration(arguments))
         options.planner.prune = try pruneScope(arguments.values("prune"))
         options.planner.resetsPasswords = arguments.has("reset-passwords")
         options.isDryRun = arguments.has("dry-run")
@@ -56,13 +57,7 @@ package enum ApplyCommand: Tool {
         guard !resources.isEmpty || !arguments.has("prune") else {
             throw .failed("--prune needs at least one declared resource. Nothing was changed.")
         }
-        let client = try host.clientConfiguration(arguments)
-        switch client.credentials {
-        case .plain(let user, _), .scram(_, let user, _, _):
-            options.planner.ownUser = Identifier(user)
-        case .token, .external, nil: break
-        }
-        let admin = try await host.monitoredAdmin(client, topics: .all)
+        let admin = try await host.monitoredAdmin(options.client, topics: .all)
         return try await resources.apply(with: admin, options) { [output = host.output] in
             output.progress([$0])
         }

@@ -18,6 +18,8 @@ package struct DeclaredResources: Sendable {
     struct Options: Sendable {
         enum Consent { case given, askOnTerminal, refused }
 
+        /// The configuration of the admin client, from which the planner learns which user it must not lock out.
+        let client: ClientConfiguration
         var planner = ResourcePlanner.Options()
         var isDryRun = false
         var consent = Consent.refused
@@ -43,13 +45,14 @@ package struct DeclaredResources: Sendable {
     var isEmpty: Bool { declarations.topics.isEmpty && declarations.users.isEmpty }
 
     /// Creates or updates the topics and users that the resource files declare, and prints the changes to standard
-    /// error. This method deletes nothing. It throws if a change is risky enough to need the user's confirmation.
+    /// error. This method prunes nothing. It throws if a change needs consent.
     package func apply(to client: ClientConfiguration, runtime: ClientRuntime)
         async throws(ToolFailure)
     {
         let admin = Admin(client, runtime: runtime)
         do {
-            _ = try await apply(with: admin, Options()) { [output = host.output] in output.error($0)
+            _ = try await apply(with: admin, Options(client: client)) { [output = host.output] in
+                output.error($0)
             }
         } catch {
             await admin.close()
@@ -63,7 +66,7 @@ package struct DeclaredResources: Sendable {
     func apply(
         with admin: Admin, _ options: Options, report: @escaping @Sendable (String) -> Void
     ) async throws(ToolFailure) -> Int32 {
-        let plan = try await makePlan(with: admin, options.planner)
+        let plan = try await makePlan(with: admin, options)
         try check(plan.diagnostics)
         guard !plan.steps.isEmpty else {
             report("Nothing to change.")
@@ -89,17 +92,17 @@ package struct DeclaredResources: Sendable {
         try await PlanExecutor(
             admin: admin, entropy: LinuxEntropy(), reassignment: reassignment, report: report
         ).execute(plan.changes)
-        try await verify(with: admin, options.planner)
+        try await verify(with: admin, options)
         report("Applied changes: \(plan.steps.count).")
         return ExitCode.success
     }
 
-    private func makePlan(with admin: Admin, _ options: ResourcePlanner.Options)
+    private func makePlan(with admin: Admin, _ options: Options)
         async throws(ToolFailure) -> ResourcePlan
     {
         let cluster = try await ClusterObserver.observe(
-            declarations, prune: options.prune, with: admin)
-        return ResourcePlanner.plan(declarations, for: cluster, options: options)
+            declarations, prune: options.planner.prune, with: admin, as: options.client)
+        return ResourcePlanner.plan(declarations, for: cluster, options: options.planner)
     }
 
     /// Prints the warnings in `diagnostics`. If there are errors, throws a failure that lists them.
@@ -125,11 +128,11 @@ package struct DeclaredResources: Sendable {
     /// changes may include this client's own password or ACLs.
     ///
     /// - Throws: `failed` if the cluster still differs from the files.
-    private func verify(with admin: Admin, _ options: ResourcePlanner.Options)
+    private func verify(with admin: Admin, _ options: Options)
         async throws(ToolFailure)
     {
         var options = options
-        options.resetsPasswords = false
+        options.planner.resetsPasswords = false
         var remaining: [ResourceChange] = []
         for _ in 0..<Self.verification.attempts {
             do { remaining = try await makePlan(with: admin, options).changes } catch {

@@ -1,6 +1,8 @@
 """A cluster that requires SASL authentication on client, inter-broker and controller connections."""
 
 import base64
+import hashlib
+import hmac
 import json
 import os
 import subprocess
@@ -40,6 +42,23 @@ def sasl_exchange(port, mechanism, token):
         if response["ErrorCode"] == 0 and b"invalid_token" in response["AuthBytes"]:
             response = client.call("SaslAuthenticate", 0, AuthBytes=b"\1")
         return response["ErrorCode"]
+
+
+def scram_exchange(client, mechanism, user, password):
+    """Authenticates a RawClient by SCRAM (RFC 5802), and returns whether the server has accepted the password."""
+    digest = "sha" + mechanism.rpartition("-")[2]
+    client.call("SaslHandshake", 1, Mechanism=mechanism)
+    first = f"n={user},r=nonce"
+    challenge = client.call("SaslAuthenticate", 1, AuthBytes=f"n,,{first}".encode())
+    if challenge["ErrorCode"] != 0:
+        return False
+    text = bytes(challenge["AuthBytes"]).decode()
+    fields = dict(field.split("=", 1) for field in text.split(","))
+    salted = hashlib.pbkdf2_hmac(digest, password.encode(), base64.b64decode(fields["s"]), int(fields["i"]))
+    key, final = hmac.digest(salted, b"Client Key", digest), f"c=biws,r={fields['r']}"
+    signature = hmac.digest(hashlib.new(digest, key).digest(), f"{first},{text},{final}".encode(), digest)
+    proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True))).decode()
+    return client.call("SaslAuthenticate", 1, AuthBytes=f"{final},p={proof}".encode())["ErrorCode"] == 0
 
 
 class TokenIssuer:

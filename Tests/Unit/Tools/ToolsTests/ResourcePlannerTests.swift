@@ -24,13 +24,11 @@ struct ResourcePlannerTests {
             + "metadata: {name: \(name), \(metadata)}\nspec: {\(spec)}\n---\n"
     }
 
-    private func plan(_ text: String, prune: [String] = [], ownUser: Identifier? = nil) throws
-        -> ResourcePlan
-    {
+    private func plan(_ text: String, prune: [String] = []) throws -> ResourcePlan {
         let reader = try read(text)
         #expect(reader.diagnostics.errorLines == [])
         let options = ResourcePlanner.Options(
-            prune: try ApplyCommand.pruneScope(prune), ownUser: ownUser)
+            prune: try ApplyCommand.pruneScope(prune))
         return ResourcePlanner.plan(reader.declarations, for: cluster, options: options)
     }
 
@@ -138,7 +136,7 @@ struct ResourcePlannerTests {
         ("config: {retention.bytes: 1000000}", true), ("config: {cleanup.policy: compact}", true),
         ("config: {cleanup.policy: delete}", false), ("config: {delete.retention.ms: 1}", false),
         ("config: {unclean.leader.election.enable: true}", true),
-        ("config: {segment.ms: 1}", false),
+        ("config: {segment.ms: 1}", false), ("config: {file.delete.delay.ms: 1}", true),
     ])
     mutating func `only a change that discards records or moves keys needs consent`(
         spec: String, needsConsent: Bool
@@ -146,6 +144,27 @@ struct ResourcePlannerTests {
         addTopic("a")
         #expect(
             try plan(resource("Topic", "a", spec)).steps.map(\.risks.isEmpty) == [!needsConsent])
+    }
+
+    @Test(arguments: [
+        ("min.insync.replicas", "2", "1"), ("flush.before.ack", "true", "false"),
+        ("flush.messages", "1", "1000"), ("flush.ms", "100", "1000"),
+        ("remote.log.copy.disable", "false", "true"),
+        ("unclean.leader.election.enable", "false", "true"),
+    ])
+    mutating func
+        `a weaker or removed durability setting needs consent, and a stronger one does not`(
+            key: String, strong: String, weak: String
+        ) throws
+    {
+        addTopic("a", [key: strong])
+        for spec in ["config: {\(key): \(weak)}", ""] {
+            let weakened = try plan(resource("Topic", "a", spec), prune: ["settings"])
+            #expect(weakened.steps.map(\.risks.count) == [1])
+        }
+        addTopic("a", [key: weak])
+        let spec = "config: {\(key): \(strong)}"
+        #expect(try plan(resource("Topic", "a", spec)).steps.map(\.risks.count) == [0])
     }
 
     @Test mutating func `fewer partitions, colliding names and another cluster ID are errors`()
@@ -247,7 +266,7 @@ struct ResourcePlannerTests {
             resource("Topic", "a", "replicas: 1, config: {min.insync.replicas: 1}"))
         #expect(lowered.diagnostics.errorLines == [])
         #expect(lowered.changes.last?.summary == "change topic a: replicas 2 -> 1")
-        #expect(lowered.steps.map(\.risks.count) == [0, 1])
+        #expect(lowered.steps.map(\.risks.count) == [1, 1])
         for spec in ["replicas: 1", "replicas: 4"] {
             #expect(try plan(resource("Topic", "a", spec)).diagnostics.errorCount == 1)
         }
@@ -269,17 +288,23 @@ struct ResourcePlannerTests {
     private static let readRule =
         "authorization: {type: simple, acls: [{resource: {type: topic, name: t}, operation: Read}]}"
 
-    @Test mutating func `an undeclared ACL stays unless settings are pruned, and is deleted last`()
+    @Test mutating func `a KafkaUser manages the principals of both kinds of authentication`()
         throws
     {
-        cluster.users["CN=a"] = .init(acls: [AclBinding(.allow, "User:CN=a", .all, on: .topic, "t")]
-        )
-        let text = resource("User", "a", "authentication: {type: tls}, \(Self.readRule)")
-        let creation = "create ACL: allow User:CN=a Read on topic t"
-        #expect(try plan(text).changes.map(\.summary) == [creation])
-        #expect(
-            try plan(text, prune: ["settings"]).changes.map(\.summary)
-                == [creation, "delete ACL: allow User:CN=a All on topic t"])
+        for name: Identifier in ["a", "CN=a"] {
+            cluster.users[name] = .init(quotas: ["request_percentage": 5])
+        }
+        func changed(_ spec: String, metadata: String = "", prune: [String] = []) throws -> [String]
+        {
+            try plan(resource("User", "a", spec, metadata: metadata), prune: prune).changes.map {
+                String($0.summary.prefix { $0 != ":" })
+            }
+        }
+        #expect(try changed("authentication: {type: tls}") == ["change the quotas of user a"])
+        #expect(try changed("") == ["change the quotas of user CN=a"])
+        let unmanaged = "annotations: {strimzi.io/managed: 'false'}"
+        #expect(try changed("", metadata: unmanaged, prune: ["users:*"]) == [])
+        #expect(try plan("", prune: ["users:a"]).steps.count == 2)
     }
 
     @Test mutating func `ACLs are an error on a cluster without an authorizer`() throws {
@@ -300,14 +325,6 @@ struct ResourcePlannerTests {
         #expect(try plan(text(host: "10.0.0.0/8")).diagnostics.errorCount == 1)
         cluster.supportsCIDRAcls = true
         #expect(try plan(text(host: "10.0.0.0/8")).diagnostics.errorCount == 0)
-    }
-
-    @Test mutating func `pruning never deletes the user of this client`() throws {
-        for name: Identifier in ["admin", "old"] {
-            cluster.users[name] = .init(mechanisms: [.sha512])
-        }
-        let pruned = try plan("", prune: ["users:*"], ownUser: "admin")
-        #expect(pruned.changes == [.deleteCredentials(user: "old", [.sha512])])
     }
 
     @Test func `a missing password is an error only if the resource names a Secret`() throws {
@@ -336,6 +353,7 @@ struct ResourcePlannerTests {
             separator: "\n")
         let plan = try plan(text, prune: ["topics:*", "users:*", "settings"])
         #expect(plan.steps == [])
-        #expect(plan.diagnostics == FileDiagnostics())
+        #expect(plan.diagnostics.errorLines == [])
+        #expect(plan.diagnostics.warningLines.map { $0.contains("bob can still log in") } == [true])
     }
 }

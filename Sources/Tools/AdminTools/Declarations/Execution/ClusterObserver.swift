@@ -12,16 +12,21 @@ struct ClusterObserver {
     /// The number of topics in one DescribeConfigs request.
     private static let topicsPerRequest = 250
 
-    private let admin: Admin
-    private(set) var cluster = ObservedCluster()
+    let admin: Admin
+    let brokers: [BrokerID]
+    var cluster = ObservedCluster()
 
     init(_ admin: Admin) async throws(ToolFailure) {
-        self.admin = admin
-        cluster.clusterID = try await requireSuccess(await admin.describeCluster().clusterID)
+        let description = try await requireSuccess(await admin.describeCluster())
+        (self.admin, brokers) = (admin, description.nodes.map(\.id))
+        cluster.clusterID = description.clusterID
     }
 
     /// Reads the part of the cluster's state that is needed to plan the changes for the declared topics and users.
-    static func observe(_ declared: Declarations, prune: PruneScope, with admin: Admin)
+    static func observe(
+        _ declared: Declarations, prune: PruneScope, with admin: Admin,
+        as client: ClientConfiguration
+    )
         async throws(ToolFailure) -> ObservedCluster
     {
         var observer = try await ClusterObserver(admin)
@@ -35,7 +40,12 @@ struct ClusterObserver {
             return observed.replicationFactor != factor.value
         }
         if hasOtherFactor { try await observer.readLayout() }
-        if !declared.users.isEmpty || !prune.userPrefixes.isEmpty { try await observer.readUsers() }
+        if !declared.users.isEmpty || !prune.userPrefixes.isEmpty {
+            try await observer.readUsers()
+            do { try await observer.readSecurity(as: client) } catch {
+                throw .failed("The security settings of the cluster cannot be read: \(error)")
+            }
+        }
         if declared.users.contains(where: { !$0.cidrAcls.isEmpty }) {
             let features = try await requireSuccess(await admin.apiVersions().finalizedFeatures)
             observer.cluster.supportsCIDRAcls =
@@ -163,6 +173,7 @@ struct ClusterObserver {
         for acl in acls.sorted(by: { order($0) < order($1) }) {
             guard StrimziNames.canDeclare(acl) else {
                 cluster.undeclarable.append("an ACL of \(acl.principal) on \(acl.name)")
+                cluster.undeclarableAcls[acl.principal, default: []].append(acl)
                 continue
             }
             cluster.users[acl.principal.principalName, default: .init()].acls.append(acl)

@@ -99,6 +99,13 @@ struct ResourceFileLoader {
             throw FieldError(
                 message: "The password is empty or is not UTF-8.", location: secret.location)
         }
+        guard !Placeholder.occurs(in: text) else {
+            throw FieldError(
+                message: "The password in the key \(secret.value.key) of the Secret "
+                    + "\(secret.value.name) is an unresolved placeholder, which everyone who can read "
+                    + "the template knows. Substitute the placeholder, or set "
+                    + "\(secret.value.variable) to the password.", location: secret.location)
+        }
         return DeclaredPassword(text: text)
     }
 }

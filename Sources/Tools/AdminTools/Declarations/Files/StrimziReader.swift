@@ -82,6 +82,14 @@ struct StrimziReader {
         diagnostics.warn("\(field.name) has no effect, because \(reason).", at: field.location)
     }
 
+    private mutating func warnAboutPlaceholder(in field: ResourceField) throws(FieldError) {
+        let text = try field.text()
+        guard Placeholder.occurs(in: text) else { return }
+        diagnostics.warn(
+            "The name \(text) looks like an unresolved placeholder, and is used literally.",
+            at: field.location)
+    }
+
     // MARK: Metadata
 
     private enum Selection { case managed, unmanaged, otherCluster }
@@ -182,10 +190,11 @@ struct StrimziReader {
         var user = try Self.user(
             named: try nameField.text(), at: nameField.location, spec["authentication"])
         guard selection == .managed else {
-            declarations.unmanagedUsers.insert(user.name)
+            declarations.unmanagedUsers.formUnion([user.name, user.counterpart])
             return
         }
         try define("User \(user.name)", at: user.location)
+        try warnAboutPlaceholder(in: nameField)
         if let type = spec["authentication"]["type"].ifPresent, try type.text() == "tls" {
             diagnostics.warn(
                 "No certificate is issued for a user of the type tls. The user needs a certificate "
@@ -207,7 +216,8 @@ struct StrimziReader {
     private static func user(
         named name: String, at location: FileLocation, _ authentication: ResourceField
     ) throws(FieldError) -> DeclaredUser {
-        var user = DeclaredUser(name: Identifier(name), location: location)
+        let subject = Identifier(StrimziNames.certificatePrefix.text + name)
+        var user = DeclaredUser(name: Identifier(name), counterpart: subject, location: location)
         guard authentication.isPresent else { return user }
         _ = try authentication.entries()
         let usesCertificate = try authentication["type"].choice(among: [
@@ -215,8 +225,10 @@ struct StrimziReader {
         ])
         if usesCertificate {
             try authentication.allowing(["type", "validityDays", "renewalDays"])
-            return DeclaredUser(name: Identifier("CN=\(name)"), location: location)
+            return DeclaredUser(
+                name: subject, counterpart: user.name, location: location, hasAuthentication: true)
         }
+        user.hasAuthentication = true
         let password = try authentication.allowing(["type", "password"])["password"]
         // Strimzi stores a generated password in a Secret that has the user's name.
         var secret = Declared(
@@ -247,6 +259,7 @@ struct StrimziReader {
             }
         } else {
             name = Identifier(try resource["name"].text())
+            try warnAboutPlaceholder(in: resource["name"])
             pattern =
                 try resource["patternType"].ifPresent?.choice(among: StrimziNames.patternTypes)
                 ?? .literal
@@ -269,7 +282,7 @@ struct StrimziReader {
         for operation in operations {
             acls.append(
                 AclBinding(
-                    permission, Identifier(StrimziNames.principalPrefix + user.text), from: host,
+                    permission, StrimziNames.principal(of: user), from: host,
                     try operation.choice(among: StrimziNames.operations), on: kind, name,
                     pattern: pattern))
         }

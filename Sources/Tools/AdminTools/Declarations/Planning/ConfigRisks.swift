@@ -1,6 +1,6 @@
 internal import Configuration
 
-/// The rules that decide whether a change of a topic's configs can discard records.
+/// The rules that decide whether a change of a topic's configs can discard records or weaken their durability.
 enum ConfigRisks {
     private static let retentionKeys = ["retention.ms", "retention.bytes"]
     private static let compactionKeys = [
@@ -10,6 +10,8 @@ enum ConfigRisks {
     /// risk.
     private static let switches = [
         "deletion.protection.enable": ("false", "lets clients delete the topic and its records"),
+        "flush.before.ack": ("false", "lets a power loss discard acknowledged records"),
+        "remote.log.copy.disable": ("true", "leaves new records without a copy in tiered storage"),
         "remote.storage.enable": ("false", "discards the records in tiered storage"),
         "remote.log.delete.on.disable": ("true", "can discard the records in tiered storage"),
         "unclean.leader.election.enable": ("true", "lets an election discard committed records"),
@@ -42,6 +44,7 @@ enum ConfigRisks {
                 }
                 return limit(new) < limit(edit.old) ? "a lower \(edit.key) discards records" : nil
             }
+            if let risk = durabilityRisk(of: edit) { return risk }
             guard let (value, effect) = switches[edit.key], edit.old != value,
                 edit.new ?? value == value
             else { return nil }
@@ -49,7 +52,23 @@ enum ConfigRisks {
         }
     }
 
-    /// Parses a retention limit. Returns `Int64.max`, which means no limit, for a negative or unknown value.
+    /// Returns the risk of an edit to a numeric config that protects records against a failure or a mistake.
+    private static func durabilityRisk(of edit: ResourceChange.Edit<String>) -> String? {
+        switch edit.key {
+        case "min.insync.replicas":
+            guard let old = edit.old, limit(edit.new ?? "1") < limit(old) else { return nil }
+            return "a lower min.insync.replicas acknowledges records with fewer copies"
+        case "flush.messages", "flush.ms":
+            guard limit(edit.new) > limit(edit.old) else { return nil }
+            return "a higher \(edit.key) leaves more records unsynced at a power loss"
+        case "file.delete.delay.ms":
+            guard edit.new != nil else { return nil }
+            return "a topic that sets file.delete.delay.ms cannot be undeleted"
+        default: return nil
+        }
+    }
+
+    /// Parses a limit. Returns `Int64.max`, which means no limit, for a negative or unknown value.
     private static func limit(_ text: String?) -> Int64 {
         text.flatMap { Int64($0) }.flatMap { $0 < 0 ? nil : $0 } ?? .max
     }

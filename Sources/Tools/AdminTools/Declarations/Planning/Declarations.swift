@@ -12,7 +12,7 @@ struct FileLocation: Hashable, Sendable, CustomStringConvertible {
 /// cluster.
 struct FileDiagnostics: Equatable, Sendable {
     private struct Warning: Equatable, Sendable {
-        let location: FileLocation
+        let location: FileLocation?
         let message: String
         var count = 1
     }
@@ -33,15 +33,16 @@ struct FileDiagnostics: Equatable, Sendable {
 
     /// Adds a warning. Warnings with the same message are printed once, with the first location and the number of
     /// occurrences.
-    mutating func warn(_ message: String, at location: FileLocation) {
+    mutating func warn(_ message: String, at location: FileLocation?) {
         if let index = warningIndexes[message] { return warnings[index].count += 1 }
         warningIndexes[message] = warnings.count
         warnings.append(Warning(location: location, message: message))
     }
 
     var warningLines: [String] {
-        warnings.map {
-            "\($0.location): warning: \($0.message)" + ($0.count > 1 ? " (\($0.count) times)" : "")
+        warnings.map { warning in
+            "\(warning.location.map { "\($0): " } ?? "")warning: \(warning.message)"
+                + (warning.count > 1 ? " (\(warning.count) times)" : "")
         }
     }
 
@@ -107,7 +108,11 @@ struct DeclaredUser: Equatable, Sendable {
 
     /// The principal's name, which starts with `CN=` for a user with a certificate.
     let name: Identifier
+    /// The name of the user's counterpart: the principal that the same resource would have with the other kind of
+    /// authentication. `billing` and `CN=billing` are counterparts. As in Strimzi, the resource manages both.
+    let counterpart: Identifier
     let location: FileLocation
+    var hasAuthentication = false
     var login: Login?
     var acls: [AclBinding] = []
     /// The user's quotas, keyed by Kafka's quota names, such as `producer_byte_rate`.
@@ -155,6 +160,12 @@ enum StrimziNames {
     ]
     /// The prefix of the principals that a `KafkaUser` can declare.
     static let principalPrefix = "User:"
+    /// The prefix of the name of a user with a certificate.
+    static let certificatePrefix: Identifier = "CN="
+
+    static func principal(of user: Identifier) -> Identifier {
+        Identifier(principalPrefix + user.text)
+    }
 
     /// Returns Strimzi's name for `value`, or "unknown" if Strimzi has no name for it.
     static func name<Value: Equatable>(of value: Value, in names: [String: Value]) -> String {

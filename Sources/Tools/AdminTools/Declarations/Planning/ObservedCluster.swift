@@ -41,11 +41,38 @@ struct ObservedCluster: Sendable {
         /// The user's ACLs, limited to those that a `KafkaUser` resource can express.
         var acls: [AclBinding] = []
         var quotas: [String: Double] = [:]
+        /// The latest time until which a delegation token of the user can be renewed, or nil if no token is known.
+        var tokenExpiry: Timestamp?
+    }
+
+    /// The identity of this client.
+    struct Client: Sendable {
+        var user: Identifier = ""
+        /// The password with which the client has logged in, or nil unless its mechanism is SCRAM-SHA-512.
+        var password: DeclaredPassword?
+    }
+
+    /// The brokers' settings that determine access.
+    struct Security: Sendable {
+        /// `super.users`, or nil if the broker does not reveal the setting. Apache Kafka does not reveal it.
+        var superUsers: Set<Identifier>? = []
+        /// `allow.everyone.if.no.acl.found`, or nil if the setting has a value that the broker does not reveal.
+        var allowsEveryone: Bool? = false
+        /// True if the nodes log in to each other with SCRAM.
+        var nodesUseScram = false
+        /// True if delegation tokens can exist that this client is not allowed to list.
+        var mayHideTokens = false
+
+        var mayAllowEveryone: Bool { allowsEveryone ?? true }
     }
 
     var clusterID = ""
     var topics: [Identifier: Topic] = [:]
     var users: [Identifier: User] = [:]
+    /// The ACLs that a `KafkaUser` resource cannot express, by principal.
+    var undeclarableAcls: [Identifier: [AclBinding]] = [:]
+    var client = Client()
+    var security = Security()
     var hasAuthorizer = true
     /// True if the cluster accepts a CIDR range as the host of an ACL. The tool queries the cluster for this feature
     /// only if the resource files declare such an ACL.
@@ -55,4 +82,23 @@ struct ObservedCluster: Sendable {
     /// Descriptions of the cluster's ACLs, quotas and credentials that cannot be declared in a Strimzi `KafkaUser`
     /// resource.
     var undeclarable: [String] = []
+
+    /// All ACLs of the cluster, in no particular order.
+    var acls: [AclBinding] { users.values.flatMap(\.acls) + undeclarableAcls.values.joined() }
+
+    /// Returns true if the principal is known to be a super user.
+    func isSuperUser(_ principal: Identifier) -> Bool {
+        security.superUsers?.contains(principal) == true
+    }
+
+    /// Returns true unless the nodes certainly do not log in as `principal`. No broker reveals the nodes' logins. If
+    /// access is denied by default, however, a Martlet node is a super user or has an ACL for CLUSTER_ACTION.
+    func mayBeNode(_ principal: Identifier) -> Bool {
+        guard hasAuthorizer, !security.mayAllowEveryone, security.superUsers != nil else {
+            return true
+        }
+        let acls = [principal.principalName, AclBinding.wildcard].flatMap { users[$0]?.acls ?? [] }
+        return isSuperUser(principal)
+            || acls.contains { $0.operation == .clusterAction && $0.permission == .allow }
+    }
 }

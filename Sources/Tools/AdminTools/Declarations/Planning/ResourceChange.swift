@@ -33,8 +33,9 @@ enum ResourceChange: Equatable, Sendable {
     /// - Replicas are added before `min.insync.replicas` is raised.
     /// - Replicas are removed after `min.insync.replicas` is lowered.
     /// - Partitions are added after the replication factor has changed, so that they get the new factor.
-    /// - Users are changed last, because a new password or ACL can lock out this client.
-    /// - New ACLs are created before old ACLs are deleted.
+    /// - Users are changed after topics, because an ACL change can revoke this client's rights on a topic.
+    /// - New ACLs are created before old credentials and ACLs are deleted.
+    /// - A new user can log in only after its quotas and DENY rules exist.
     var phase: Int {
         switch self {
         case .createTopic: 0
@@ -44,11 +45,23 @@ enum ResourceChange: Equatable, Sendable {
         case .addPartitions: 5
         case .deleteTopic: 6
         case .alterQuotas: 7
-        case .setPassword: 8
+        case .createAcl: 8
         case .deleteCredentials: 9
-        case .createAcl: 10
-        case .deleteAcl: 11
+        case .deleteAcl: 10
+        case .setPassword: 11
         }
+    }
+
+    /// The position of this change within its phase.
+    ///
+    /// DENY rules are created first and deleted last, so an interrupted run grants nothing that neither the old nor the
+    /// new ACLs grant. The new ACLs on the cluster come first, so that they share one request. The first of these ACLs
+    /// can otherwise end the default access of this client before the client's own ACL exists.
+    var rank: Int {
+        if case .createAcl(let acl) = self {
+            return (acl.kind == .cluster ? 0 : 2) + (acl.permission == .deny ? 0 : 1)
+        }
+        return acl?.permission == .deny ? 1 : 0
     }
 
     /// The line that describes the change in a plan.
@@ -85,19 +98,30 @@ enum ResourceChange: Equatable, Sendable {
         typealias Names = StrimziNames
         return "\(Names.name(of: acl.permission, in: Names.permissions)) \(acl.principal) "
             + "\(Names.name(of: acl.operation, in: Names.operations)) on "
-            + Names.name(of: acl.kind, in: Names.resourceTypes)
-            + (acl.pattern == .prefixed ? " prefix" : "") + " \(acl.name)"
-            + (acl.host == AclBinding.wildcard ? "" : " from \(acl.host)")
+            + text(of: acl.resource) + (acl.host == AclBinding.wildcard ? "" : " from \(acl.host)")
+    }
+
+    static func text(of resource: AclBinding.ResourcePattern) -> String {
+        StrimziNames.name(of: resource.kind, in: StrimziNames.resourceTypes)
+            + (resource.pattern == .prefixed ? " prefix" : "") + " \(resource.name)"
     }
 }
 
 /// The changes that make a cluster match its resource files, in the order of their execution.
 struct ResourcePlan: Sendable {
+    /// The part of the plan to which a change belongs. Within each part, the changes run in the order of their phases.
+    enum Timing: Comparable, Sendable {
+        case first, normal
+        /// A change that can lock out this client or the nodes, and thereby prevent the changes that follow.
+        case last
+    }
+
     struct Step: Equatable, Sendable {
         let change: ResourceChange
-        /// The ways in which the change can discard records, move keys to other partitions or lock out a user. The
-        /// operator must confirm a change that has such risks.
-        var risks: [String] = []
+        /// The ways in which the change can lose records, move keys to other partitions, widen access or lock out a
+        /// user. The operator must confirm a change that has such risks.
+        let risks: [String]
+        var timing: Timing
     }
 
     var steps: [Step] = []
@@ -107,6 +131,30 @@ struct ResourcePlan: Sendable {
     var diagnostics = FileDiagnostics()
 
     var changes: [ResourceChange] { steps.map(\.change) }
+
+    mutating func add(_ change: ResourceChange, risks: [String] = [], timing: Timing = .normal) {
+        steps.append(Step(change: change, risks: risks, timing: timing))
+    }
+
+    /// Returns true if `scope` lets the plan delete a setting that the resource files do not declare. Otherwise adds a
+    /// warning that `setting` is kept, and returns false.
+    mutating func prunes(_ setting: String, in scope: PruneScope, at location: FileLocation) -> Bool
+    {
+        if scope.includesSettings { return true }
+        diagnostics.warn(
+            "The files do not declare \(setting). It stays unless you add --prune settings.",
+            at: location)
+        return false
+    }
+
+    /// Puts the steps in the order of their execution.
+    mutating func sortSteps() {
+        steps.sort {
+            ($0.timing, $0.change.phase, $0.change.rank) < (
+                $1.timing, $1.change.phase, $1.change.rank
+            )
+        }
+    }
 }
 
 /// The topics, users and settings that `martlet apply --prune` may delete if the resource files do not declare them.
@@ -114,8 +162,8 @@ struct PruneScope: Equatable, Sendable {
     /// The name prefixes of the undeclared topics and users that may be deleted. The empty prefix matches every name.
     var topicPrefixes: [Identifier] = []
     var userPrefixes: [Identifier] = []
-    /// True to prune the settings of the topics and users in the resource files. Their configs, ACLs, quotas and
-    /// passwords are then deleted unless the files declare them.
+    /// True to prune the settings of the topics and users in the resource files. Their configs, DENY rules and
+    /// quotas are then deleted unless the files declare them.
     var includesSettings = false
 
     /// Returns true if the topic may be deleted when it is not declared. Topics that start with an underscore are never
@@ -124,5 +172,12 @@ struct PruneScope: Equatable, Sendable {
         !topic.hasPrefix("_") && topicPrefixes.contains { topic.hasPrefix($0) }
     }
 
-    func contains(user: Identifier) -> Bool { userPrefixes.contains { user.hasPrefix($0) } }
+    /// Returns true if the user may be deleted when it is not declared. A prefix also applies to the resource name of a
+    /// user with a certificate, so `shop-` selects `CN=shop-billing`.
+    func contains(user: Identifier) -> Bool {
+        userPrefixes.contains {
+            user.hasPrefix($0)
+                || user.hasPrefix(Identifier(StrimziNames.certificatePrefix.text + $0.text))
+        }
+    }
 }

@@ -9,8 +9,6 @@ struct ResourcePlanner {
         /// True to set the declared password even for users that already have a password. Kafka does not return
         /// passwords, so the planner cannot compare them.
         var resetsPasswords = false
-        /// The user that this client logs in as. The plan never deletes that user.
-        var ownUser: Identifier?
     }
 
     private let cluster: ObservedCluster
@@ -36,25 +34,11 @@ struct ResourcePlanner {
         for topic in declared.topics { planner.plan(topic) }
         planner.checkNameCollisions(declared.topics)
         planner.planReplicationFactors(declared.topics)
-        for user in declared.users { planner.plan(user) }
         planner.pruneTopics(except: declared.unmanagedTopics.union(declared.topics.map(\.name)))
-        planner.pruneUsers(except: declared.unmanagedUsers.union(declared.users.map(\.name)))
-        planner.plan.steps.sort { $0.change.phase < $1.change.phase }
-        return planner.plan
-    }
-
-    private mutating func add(_ change: ResourceChange, risks: [String] = []) {
-        plan.steps.append(ResourcePlan.Step(change: change, risks: risks))
-    }
-
-    /// Returns true if the user has passed `--prune settings`, which lets the tool delete a setting that the resource
-    /// files do not declare. Otherwise adds a warning that `setting` is kept, and returns false.
-    private mutating func prunesSetting(_ setting: String, at location: FileLocation) -> Bool {
-        if options.prune.includesSettings { return true }
-        plan.diagnostics.warn(
-            "The files do not declare \(setting). It stays unless you add --prune settings.",
-            at: location)
-        return false
+        var result = UserPlanner.extend(
+            planner.plan, with: declared, for: cluster, options: options)
+        result.sortSteps()
+        return result
     }
 }
 
@@ -62,9 +46,11 @@ struct ResourcePlanner {
 
 extension ResourcePlanner {
     private mutating func plan(_ topic: DeclaredTopic) {
-        guard let observed = cluster.topics[topic.name] else { return add(.createTopic(topic)) }
+        guard let observed = cluster.topics[topic.name] else {
+            return plan.add(.createTopic(topic))
+        }
         if let brokers = ThrottleMark.brokers(in: observed.overrides) {
-            add(.removeThrottle(topic.name, brokers: brokers))
+            plan.add(.removeThrottle(topic.name, brokers: brokers))
         }
         let count = observed.replicaCounts.count
         if let partitions = topic.partitions, partitions.value < count {
@@ -72,7 +58,7 @@ extension ResourcePlanner {
                 "Topic \(topic.name) has \(count) partitions, and Kafka cannot remove partitions. "
                     + "Declare at least \(count).", at: partitions.location)
         } else if let partitions = topic.partitions, partitions.value > count {
-            add(
+            plan.add(
                 .addPartitions(topic, from: count, to: partitions.value),
                 risks: ["more partitions move keys to other partitions"])
         }
@@ -94,14 +80,16 @@ extension ResourcePlanner {
                 continue
             }
             if new == nil,
-                !prunesSetting("the config \(key) of topic \(topic.name)", at: topic.location)
+                !plan.prunes(
+                    "the config \(key) of topic \(topic.name)", in: options.prune,
+                    at: topic.location)
             {
                 continue
             }
             edits.append(.init(key: key, old: observed.effectiveConfigs[key], new: new))
         }
         guard !edits.isEmpty else { return }
-        add(
+        plan.add(
             .alterConfigs(topic, edits),
             risks: ConfigRisks.risks(of: edits, effective: observed.effectiveConfigs))
     }
@@ -183,7 +171,7 @@ extension ResourcePlanner {
                 "Topic \(topic.name) has too many partitions for one throttled reassignment. Use "
                     + "martlet topics --alter --replication-factor.", at: topic.replicas?.location)
         }
-        add(
+        plan.add(
             .changeReplicationFactor(topic, from: old, to: new, moves: moves),
             risks: new < old ? ["fewer replicas discard copies of the records"] : [])
     }
@@ -199,96 +187,10 @@ extension ResourcePlanner {
             // An interrupted run may have left a replication throttle on some brokers. Only the topic's configs list
             // these brokers, so remove the throttle before the topic is deleted.
             if let brokers = ThrottleMark.brokers(in: topic.overrides) {
-                add(.removeThrottle(name, brokers: brokers))
+                plan.add(.removeThrottle(name, brokers: brokers))
             }
-            add(.deleteTopic(name, id: topic.id), risks: ["all records of the topic are discarded"])
-        }
-    }
-}
-
-// MARK: - Users
-
-extension ResourcePlanner {
-    private mutating func plan(_ user: DeclaredUser) {
-        let observed = cluster.users[user.name] ?? ObservedCluster.User()
-        planPassword(of: user, exists: observed.mechanisms.contains(.sha512))
-        if !user.acls.isEmpty, !cluster.hasAuthorizer {
-            plan.diagnostics.error(
-                "User \(user.name) has ACLs, but the cluster has no authorizer that would enforce "
-                    + "them. Set authorizer.class.name on all nodes.", at: user.location)
-        }
-        var existing = Set(observed.acls)
-        if !cluster.supportsCIDRAcls, !existing.isSuperset(of: user.cidrAcls) {
-            plan.diagnostics.error(
-                "User \(user.name) has an ACL for a CIDR range, which needs metadata.version "
-                    + "4.4-IV1 or later. List the addresses, or upgrade the cluster.",
-                at: user.location)
-        }
-        for acl in user.acls where existing.insert(acl).inserted { add(.createAcl(acl)) }
-        let declared = Set(user.acls)
-        for acl in observed.acls where !declared.contains(acl) {
-            if prunesSetting("the ACL '\(ResourceChange.text(of: acl))'", at: user.location) {
-                add(.deleteAcl(acl))
-            }
-        }
-        var edits: [ResourceChange.Edit<Double>] = []
-        for key in Set(user.quotas.keys).union(observed.quotas.keys).sorted()
-        where user.quotas[key] != observed.quotas[key] {
-            if user.quotas[key] != nil
-                || prunesSetting("the quota \(key) of user \(user.name)", at: user.location)
-            {
-                edits.append(.init(key: key, old: observed.quotas[key], new: user.quotas[key]))
-            }
-        }
-        if !edits.isEmpty { add(.alterQuotas(user: user.name, edits)) }
-    }
-
-    private mutating func planPassword(of user: DeclaredUser, exists: Bool) {
-        guard let login = user.login else {
-            if exists, user.name != options.ownUser,
-                prunesSetting("the password of user \(user.name)", at: user.location)
-            {
-                add(.deleteCredentials(user: user.name, [.sha512]), risks: [Self.lockoutRisk])
-            }
-            return
-        }
-        let (secret, location) = (login.secret.value, login.secret.location)
-        let isNeeded = !exists || options.resetsPasswords
-        if let password = login.password {
-            if isNeeded { return add(.setPassword(user: user.name, password)) }
-            return plan.diagnostics.warn(
-                "The user keeps its current password, because Kafka cannot compare passwords. To "
-                    + "set the password again, add --reset-passwords.", at: location)
-        }
-        guard isNeeded else { return }
-        let remedy =
-            "Set \(secret.variable), or pass --secrets-dir with the file \(secret.name)/\(secret.key)."
-        if login.isPasswordRequired {
-            return plan.diagnostics.error(
-                "The password of user \(user.name) was not found. \(remedy)", at: location)
-        }
-        let effect = exists ? "keeps its current password" : "cannot log in yet"
-        plan.diagnostics.warn(
-            "User \(user.name) \(effect), because no password was provided. \(remedy)", at: location
-        )
-    }
-
-    private static let lockoutRisk = "the user can no longer log in, and its password is lost"
-
-    private mutating func pruneUsers(except kept: Set<Identifier>) {
-        for (name, user) in cluster.users.sorted(by: { $0.key < $1.key })
-        where !kept.contains(name) && name != options.ownUser && options.prune.contains(user: name)
-        {
-            if !user.mechanisms.isEmpty {
-                add(.deleteCredentials(user: name, user.mechanisms), risks: [Self.lockoutRisk])
-            }
-            let edits = user.quotas.sorted { $0.key < $1.key }.map {
-                ResourceChange.Edit(key: $0.key, old: $0.value, new: nil)
-            }
-            if !edits.isEmpty { add(.alterQuotas(user: name, edits)) }
-            for acl in user.acls {
-                add(.deleteAcl(acl), risks: ["the rights of an undeclared user change"])
-            }
+            plan.add(
+                .deleteTopic(name, id: topic.id), risks: ["all records of the topic are discarded"])
         }
     }
 }
