@@ -223,7 +223,7 @@ class ProductionGuide(unittest.TestCase):
         self.assertRegex(denied, "(?i)authoriz")
         self.assertIn("the server closed the connection", self.shell("! martlet status"))
         self.assertIn("Permission denied", self.shell("! ssh kafka-2 cat /etc/martlet/node.pem"))
-        self.shell("on 1 journalctl > journal; ! grep --file <(cat *.password) journal")
+        self.shell("on 1 journalctl > journal; ! grep --file <(cat secrets/*/password) journal")
 
     def add_the_backup_and_the_monitoring(self):
         self.assertEqual(self.gaps(), ["backup", "monitoring"])
@@ -257,6 +257,13 @@ class ProductionGuide(unittest.TestCase):
             self.assertNotEqual(code, 0, output)
             self.assertEqual(self.service_processes(), running, output)
 
+        self.shell(
+            "create_login former; sed 's/name: shop}/name: former}/' users/shop.yaml > former.yaml\n"
+            "admin apply --secrets-dir secrets -f former.yaml; admin apply -f users --prune users:former --yes"
+        )
         self.play("Restore the cluster", "echo mistake | admin console-producer --topic orders")
+        self.assertNotIn("former", self.shell("admin configs --describe --entity-type users"))
+        metrics = self.shell("for n in 1 2 3; do curl --silent kafka-$n:9404/metrics; done")
+        self.assertEqual(re.findall(r"(?m)^\w+_uncleanleaderelections_total (\S+)", metrics), ["0"] * 3)
         self.assertEqual(self.consume_orders(), "first order\n")
         wait_for("a complete checklist", lambda: self.gaps() == [])
