@@ -278,8 +278,8 @@ package struct RestorePlan: Sendable {
     }
 
     /// Returns the metadata record of a partition. The ISR contains only the leader, because a broker's first
-    /// registration counts as an unclean restart, after which the controller elects only the last known leader
-    /// (KIP-966). The followers already have all records, so they join the ISR immediately.
+    /// registration ends its eligibility for every partition that it does not lead (KIP-966). The followers already
+    /// have all records, so they join the ISR immediately.
     private static func record(of partition: Partition) -> PartitionRecord {
         let replicas = partition.replicas.map(\.rawValue)
         return PartitionRecord(

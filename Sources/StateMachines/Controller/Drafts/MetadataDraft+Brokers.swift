@@ -44,7 +44,7 @@ extension MetadataDraft {
     /// Handles the registration of a broker that has no current registration.
     ///
     /// The broker may have been unregistered, which leaves no epoch to verify a clean shutdown against. Its replicas
-    /// therefore leave the ISR and ELR. The exception is a partition that the broker leads. Only a restore from a backup
+    /// therefore leave the ISR and ELR. The exception is a partition that the broker leads. Only a restore
     /// creates such a partition, and the partition has acknowledged no write since, so its leader stays eligible.
     mutating func handleUnknownBroker(_ broker: BrokerID) {
         removeFromISR(broker, isUnclean: true) {
