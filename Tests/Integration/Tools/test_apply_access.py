@@ -13,7 +13,7 @@ from support.clients.raw_client import RawClient, batch, record, until
 from support.cluster import run
 from support.declared_resources import PASSWORD, ResourceFiles, resource, topic, user
 from support.security.certificates import Certificates
-from support.security.logins import NODE, LoginCluster, scram_exchange
+from support.security.logins import NODE, LoginCluster, scram, scram_exchange
 
 USERS = ["team-ann", "team-bob"]
 TOPICS = ["shop-a", "shop-b", "pay"]
@@ -73,6 +73,7 @@ class AccessCase(ResourceFiles, unittest.TestCase):
     """One node with a listener for SASL and a listener for certificates."""
 
     IS_OPEN = False
+    TOKEN_KEY = "a key for tokens"
 
     @classmethod
     def setUpClass(cls):
@@ -83,7 +84,7 @@ class AccessCase(ResourceFiles, unittest.TestCase):
                 authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                 super_users=f"User:{NODE[0]}",
                 allow_everyone_if_no_acl_found=str(cls.IS_OPEN).lower(),
-                delegation_token_secret_key="a key for tokens",
+                **({"delegation_token_secret_key": cls.TOKEN_KEY} if cls.TOKEN_KEY else {}),
             )
         )
         cls.certificates = Certificates(os.path.join(cls.cluster.directory, "certificates"))
@@ -245,7 +246,9 @@ class AllowedByDefault(Sequences, AccessCase):
     IS_OPEN = True
 
 
-class Lockouts(AccessCase):
+class CertificateLockout:
+    """The command learns the principal of its certificate from the broker, and creates no delegation token."""
+
     def test_a_client_with_a_certificate_needs_consent_to_revoke_its_own_right_but_not_that_of_another_user(self):
         def administrator(name, *operations):
             rule = {"resource": {"type": "cluster"}, "operations": operations}
@@ -265,8 +268,16 @@ class Lockouts(AccessCase):
         self.assertIn("logs in as User:CN=deployer, which loses Alter, AlterConfigs on cluster", refused.stdout)
         self.assertEqual(apply_as_deployer(reduced, flags=["--yes"]).returncode, 0)
         self.assertNotIn("operation=ALL", self.tool("acls", "--list", "--cluster").stdout)
-        self.assertNotIn("CN=deployer", self.tool("delegation-tokens", "--describe").stdout)
+        tokens = self.tool("delegation-tokens", "--describe", check=False)
+        self.assertEqual(tokens.returncode == 0, bool(self.TOKEN_KEY), tokens.stderr)
+        self.assertNotIn("CN=deployer", tokens.stdout)
 
+
+class WithoutTokens(CertificateLockout, AccessCase):
+    TOKEN_KEY = None
+
+
+class Lockouts(CertificateLockout, AccessCase):
     def test_the_password_of_the_nodes_is_never_pruned_and_is_replaced_only_with_consent(self):
         operator = user("operator", "operator-", "Read")
         operator["spec"]["authorization"]["acls"].append({"resource": {"type": "cluster"}, "operations": ["All"]})
@@ -295,3 +306,19 @@ class Lockouts(AccessCase):
         for variables in {}, {"MARTLET_SECRET_BLANK_PASSWORD": "$(PASSWORD)"}:
             self.assertIn("is an unresolved placeholder", self.apply(path, "--yes", code=1, variables=variables))
         self.assertNotIn("blank", self.tool("export").stdout)
+
+    def test_a_client_with_a_delegation_token_needs_consent_to_revoke_the_right_of_the_tokens_owner(self):
+        owner = user("pipeline", "a", "Read")
+        reduced = self.file(owner)
+        owner["spec"]["authorization"]["acls"].append({"resource": {"type": "cluster"}, "operations": ["All"]})
+        self.apply(self.file(owner), variables={"MARTLET_SECRET_PIPELINE_PASSWORD": PASSWORD})
+        created = self.tool(
+            "delegation-tokens", "--create", "--max-life-time-period=-1", properties=self.login("pipeline")
+        )
+        token = re.search(r"(?m)^(\S+) +(\S+) +User:pipeline", created.stdout).groups()
+        until(lambda: "User:pipeline" in self.tool("delegation-tokens", "--describe").stdout, "the token exists")
+        with open(self.admin_properties) as file:
+            properties = self.write(f"{file.read()}\nsasl.jaas.config={scram(*token, 'tokenauth=true')}\n")
+        self.assertIn("logs in as User:pipeline, which loses", self.apply(reduced, code=1, properties=properties))
+        tokens = self.tool("delegation-tokens", "--describe").stdout
+        self.assertEqual(sum("User:pipeline" in line for line in tokens.splitlines()), 1, tokens)
