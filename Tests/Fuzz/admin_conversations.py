@@ -7,9 +7,9 @@ import configs
 import group_conversations
 import log_conversations
 import mutation
-import schemas
 from client import Route
 from session import Topic, require
+from support.clients import schemas
 
 DELETE = 1
 LITERAL, PREFIXED = 3, 4

@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-import schemas
+from support.clients import schemas
 from support.clients.raw_client import RawClient, decode, encode_request, sized
 from target import HANG_SECONDS, PASSWORD, Finding
 

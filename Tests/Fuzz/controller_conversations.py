@@ -8,8 +8,8 @@ import re
 
 import independent_codec as codec
 
-import schemas
 from session import require
+from support.clients import schemas
 from support.clients.raw_client import encode_request
 
 METADATA_TOPIC = "__cluster_metadata"

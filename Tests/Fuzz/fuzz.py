@@ -19,12 +19,12 @@ import internal_topic_conversations
 import log_conversations
 import mutation
 import registry_conversations
-import schemas
 import telemetry_conversations
 from client import ApiCoverage, Client, Route
 from service_session import ServiceSession
 from service_target import ServiceClient, ServiceTarget
 from session import GROUP_KEY, SHARE_KEY, TRANSACTION_KEY, Abandoned, Session
+from support.clients import schemas
 from support.clients.raw_client import API_NAMES
 from target import HANG_SECONDS, Finding, Target
 

@@ -5,9 +5,9 @@ import base64
 import independent_codec as codec
 
 import configs
-import schemas
 from log_conversations import produce
 from session import SHARE_KEY, require
+from support.clients import schemas
 
 MEMBER_ID_REQUIRED = 79
 # The tagged field with which DescribeGroups and ConsumerGroupDescribe request the rebalance history.

@@ -4,7 +4,7 @@ import struct
 
 import independent_codec as codec
 
-import schemas
+from support.clients import schemas
 from support.clients.raw_client import is_flexible
 
 STRING_BYTES_MAX = 32_767

@@ -4,8 +4,8 @@ import random
 import time
 
 import mutation
-import schemas
 from client import Route
+from support.clients import schemas
 
 # How long a conversation waits for a response before it continues and leaves the request in flight.
 RESPONSE_SECONDS = 3

@@ -6,12 +6,12 @@ import os
 import sys
 import unittest
 
+from support.clients import schemas
 from support.cluster import ROOT, run
 from support.security.logins import in_base64
 
 sys.path += [os.path.join(ROOT, "Tests", "Fuzz"), os.path.join(ROOT, "Tests", "Unit", "Formats", "WireMessagesTests")]
 
-import schemas  # noqa: E402
 from client import ApiCoverage, Client, Route  # noqa: E402
 from target import HANG_SECONDS, Target  # noqa: E402
 

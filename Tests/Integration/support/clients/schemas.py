@@ -1,8 +1,6 @@
-"""The message schemas, and the operations on schema values that the fuzzer needs beyond encoding and decoding."""
+"""The message schemas, and the operations on their values that generators of requests need."""
 
-import independent_codec as codec
-
-from support.clients.raw_client import MESSAGES
+from support.clients.raw_client import MESSAGES, codec
 
 
 def request(api):
@@ -21,7 +19,7 @@ def members(message, field):
 def project(message, value, version, fields=None):
     """A deep copy of `value` with exactly the fields of `version`. Missing fields get their default.
 
-    A conversation can therefore describe a request once, with the fields of all versions.
+    A caller can therefore describe a request once, with the fields of all versions.
     """
     fields = message["fields"] if fields is None else fields
     unknown = value.keys() - {field["name"] for field in fields} - {"_unknown"}
