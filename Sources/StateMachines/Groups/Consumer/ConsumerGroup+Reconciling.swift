@@ -24,12 +24,7 @@ extension ConsumerGroup {
                 held.revoking = member.revoking.union(member.assigned.subtracting(held.assigned))
                 return held
             }
-            var free = member
-            if free.epoch < targetEpoch {
-                free.previousEpoch = member.epoch
-                free.epoch += 1
-            }
-            return reconcileStep(free, owned, isSubscribed)
+            return reconcileStep(member, owned, isSubscribed)
         case .unreleased:
             return reconcileStep(member, owned, isSubscribed)
         }
@@ -55,6 +50,8 @@ extension ConsumerGroup {
         let retained = member.assigned.intersection(targetAssignment)
         let surplus = member.assigned.subtracting(targetAssignment)
         var next = member
+        // The member repeats its request with this epoch if the response is lost.
+        next.previousEpoch = member.epoch
         let stillHasSurplus = owned.map { !$0.intersection(surplus).isEmpty } ?? true
         if !surplus.isEmpty, stillHasSurplus {
             next.assigned = retained
@@ -67,19 +64,15 @@ extension ConsumerGroup {
         next.assigned = retained.union(free)
         next.revoking = PartitionSet()
         next.state = free.count == wanted.count ? .stable : .unreleased
-        if next.epoch != targetEpoch {
-            next.previousEpoch = member.epoch
-            next.epoch = targetEpoch
-        }
+        next.epoch = targetEpoch
         next.assignmentEpochs = member.assignmentEpochs.filter { retained.contains($0.key) }
         for key in free.keys { next.assignmentEpochs[key] = next.epoch }
         return next
     }
 
-    /// Returns false if another member still owns the partition or this member has yet to revoke it.
+    /// Returns false if another member still owns the partition.
     private func isFree(_ key: PartitionKey, for member: ConsumerMember) -> Bool {
-        guard let owner = owner(of: key) else { return true }
-        return owner == member.id && !member.revoking.contains(key)
+        owner(of: key).map { $0 == member.id } ?? true
     }
 
     /// Returns true if the member's target assignment includes a partition that has not been revoked yet.

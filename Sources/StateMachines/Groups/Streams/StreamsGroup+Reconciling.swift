@@ -12,12 +12,10 @@ extension StreamsGroup {
         case .unrevoked:
             // The member's assignment does not change until it confirms the revocation.
             guard let owned, owned.isDisjoint(with: member.revoking) else { return member }
-            var free = member
-            if free.epoch < reachableEpoch {
-                free.previousEpoch = member.epoch
-                free.epoch += 1
-            }
-            return reconcileStep(free, owned)
+            var next = reconcileStep(member, owned)
+            // A member that must revoke further tasks still advances by one epoch, as in Kafka.
+            if next.epoch < reachableEpoch { next.epoch += 1 }
+            return next
         case .unreleased:
             return reconcileStep(member, owned)
         }
@@ -33,6 +31,8 @@ extension StreamsGroup {
             .union(replicasAwaitingPromotion(of: member, to: targetAssignment))
         let surplus = member.assigned.subtracting(retained)
         var next = member
+        // The member repeats its request with this epoch if the response is lost.
+        next.previousEpoch = member.epoch
         let stillHasSurplus = owned.map { !$0.isDisjoint(with: surplus) } ?? true
         if !surplus.isEmpty, stillHasSurplus {
             next.assigned = retained
@@ -48,10 +48,7 @@ extension StreamsGroup {
         next.assigned = retained.union(free)
         next.revoking = StreamsTasks()
         next.state = free == wanted ? .stable : .unreleased
-        if next.epoch != reachableEpoch {
-            next.previousEpoch = member.epoch
-            next.epoch = reachableEpoch
-        }
+        next.epoch = reachableEpoch
         next.assignmentEpochs = member.assignmentEpochs.filter { retained.active.contains($0.key) }
         for task in free.active { next.assignmentEpochs[task] = next.epoch }
         return next
