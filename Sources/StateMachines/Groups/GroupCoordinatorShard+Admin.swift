@@ -119,14 +119,14 @@ public struct DescribedClassicGroup: Equatable, Sendable {
     init(_ group: ClassicGroup) {
         state = group.phase.name
         protocolType = group.protocolType ?? ""
-        // Metadata and assignments are valid for one generation only, so they are omitted during a rebalance.
+        // The protocol and its metadata are valid for one generation only, so they are omitted during a rebalance.
         let isStable = group.phase == .stable
         protocolName = isStable ? group.protocolName ?? "" : ""
         members = group.sortedMembers.map { member in
             Member(
                 id: member.id, instanceID: member.instanceID, client: member.client,
                 metadata: isStable ? member.metadata(for: group.protocolName ?? "") : .empty,
-                assignment: isStable ? member.assignment : .empty)
+                assignment: member.assignment)
         }
     }
 }

@@ -42,7 +42,7 @@ extension GroupCoordinatorShard {
             request.sessionTimeout <= settings.maxSessionTimeout
         else { return .invalidSessionTimeout }
         guard classic[request.groupID] == nil, !consumers.has(request.groupID),
-            !streams.has(request.groupID)
+            !streams.has(request.groupID), !shares.has(request.groupID)
         else { return nil }
         if !request.memberID.isEmpty { return .unknownMemberId }
         return groupCount < groupsMax ? nil : .groupMaxSizeReached

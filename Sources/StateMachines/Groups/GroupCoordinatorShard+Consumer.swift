@@ -110,10 +110,8 @@ extension GroupCoordinatorShard {
         let awaitsResolution =
             member.topics.isEmpty && member.pattern.map { draft.group.patterns[$0] == nil } == true
         let hasChanged =
-            before.map {
-                member.topics != $0.topics || member.pattern != $0.pattern
-                    || member.rackID != $0.rackID
-            } ?? !awaitsResolution
+            before.map { member.topics != $0.topics || member.pattern != $0.pattern }
+            ?? !awaitsResolution
         if member.pattern != before?.pattern {
             draft.removeUnusedPatterns()
             if let pattern = member.pattern, draft.group.patterns[pattern] == nil {
@@ -229,7 +227,7 @@ extension GroupCoordinatorShard {
             draft.add(ConsumerGroupRecordFactory.memberTombstones(group.id, member))
         }
         draft.removeUnusedPatterns()
-        draft.bumpEpoch(image, &context)
+        draft.bumpEpochAfterRemoval(image, &context)
         let last = removed.last ?? ""
         consumers.rebalanceStarted(group.id, cause, last, context)
         finishRebalanceIfStable(draft.group, last, &context)

@@ -16,7 +16,7 @@ extension GroupCoordinatorShard {
         do throws(GroupRequestError) {
             try join(group, request, ticket, &context)
         } catch {
-            context.reply(ticket, .joined(.failure(error.code, request.memberID)))
+            context.reply(ticket, .joined(.failure(error.code, "")))
         }
     }
 

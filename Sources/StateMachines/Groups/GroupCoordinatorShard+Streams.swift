@@ -231,7 +231,8 @@ extension GroupCoordinatorShard {
             then: .reply(ticket, .streams(reply)))
     }
 
-    /// Removes a member and bumps the group epoch so that its tasks are reassigned.
+    /// Removes a member and bumps the group epoch so that its tasks are reassigned. As in Kafka, the next heartbeat
+    /// computes the target assignment if it can do so without a delay.
     mutating func remove(
         _ member: StreamsMember, from group: StreamsGroup, _ cause: RebalanceSummary.Cause,
         then: GroupWriteCompletion = .nothing, _ context: inout GroupEventContext
@@ -242,7 +243,11 @@ extension GroupCoordinatorShard {
             draft.bumpEpoch(
                 plan, image, StreamsAssignmentConfig(of: group.id, image, context.settings.streams))
             streams.open.rebalanceStarted(group.id, cause, member.id, context)
-            updateTargetAssignmentIfDue(&draft, plan, &context)
+            let isLeftToHeartbeat =
+                draft.group.members.contains { !$0.value.hasLeftTemporarily }
+                && timeUntilNextAssignment(of: draft.group, context) == .zero
+                && !draft.group.isOffloaded(plan, image, context.settings.streams)
+            if !isLeftToHeartbeat { updateTargetAssignmentIfDue(&draft, plan, &context) }
             finishRebalanceIfStable(draft.group, member.id, &context)
         }
         context.write(draft.records, then: then)

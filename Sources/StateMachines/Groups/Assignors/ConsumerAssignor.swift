@@ -48,9 +48,11 @@ enum ConsumerAssignor: String, Sendable {
     ) -> [Identifier: PartitionSet] {
         var result: [Identifier: PartitionSet] = [:]
         for member in members { result[member.id] = PartitionSet() }
-        // Sort by instance ID so that static members keep their position when their member IDs change.
+        // Static members come first, in the order of their instance IDs, so that they keep their partitions when
+        // their member IDs change and when dynamic members join.
         let orderedMembers = members.sorted {
-            ($0.instanceID ?? $0.id, $0.id) < ($1.instanceID ?? $1.id, $1.id)
+            ($0.instanceID == nil ? 1 : 0, $0.instanceID ?? $0.id)
+                < ($1.instanceID == nil ? 1 : 0, $1.instanceID ?? $1.id)
         }
         var subscriberGroups: [SubscriberGroup: [AssignableTopic]] = [:]
         for topic in topics {

@@ -14,15 +14,31 @@ extension ConsumerGroupDraft {
     mutating func bumpEpoch(
         _ image: MetadataImage, isUrgent: Bool = false, _ context: inout GroupEventContext
     ) {
-        let epoch = group.epoch == .max ? 1 : group.epoch + 1
-        add(
-            ConsumerGroupRecordFactory.groupEpochRecord(
-                group.id, epoch: epoch, hash: group.hash(of: image)))
+        addNextEpoch(image)
         if isUrgent {
             updateTargetAssignment(image, &context)
         } else {
             updateTargetAssignmentIfDue(image, &context)
         }
+    }
+
+    /// Bumps the group epoch after members were removed. As in Kafka, the next heartbeat of the consumer protocol
+    /// computes the target assignment if it can do so without a delay.
+    mutating func bumpEpochAfterRemoval(_ image: MetadataImage, _ context: inout GroupEventContext)
+    {
+        addNextEpoch(image)
+        let isLeftToHeartbeat =
+            group.members.contains { $0.value.classic == nil && !$0.value.hasLeftTemporarily }
+            && group.timeUntilNextAssignment(image, context) == .zero
+            && !group.isOffloaded(image, context.settings.consumer)
+        if !isLeftToHeartbeat { updateTargetAssignmentIfDue(image, &context) }
+    }
+
+    private mutating func addNextEpoch(_ image: MetadataImage) {
+        let epoch = group.epoch == .max ? 1 : group.epoch + 1
+        add(
+            ConsumerGroupRecordFactory.groupEpochRecord(
+                group.id, epoch: epoch, hash: group.hash(of: image)))
     }
 
     /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not
