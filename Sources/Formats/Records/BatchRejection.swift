@@ -47,6 +47,19 @@ public enum BatchRejection: Error, Hashable, Sendable {
         }
     }
 
+    /// True if the response has the log start offset. Kafka returns that offset if the contents of a batch are invalid.
+    public var reportsLogStartOffset: Bool {
+        switch self {
+        case .baseOffsetNotZero, .inconsistentCount, .controlBatch, .incompleteProducer,
+            .invalidRecords, .malformed(.invalidOffsets), .malformed(.invalidRecordCount),
+            .malformed(.malformedRecord), .malformed(.trailingBytes):
+            true
+        case .noBatch, .moreThanOneBatch, .zstdNotAllowed, .tooLarge, .largerThanSegment,
+            .topicIsBeingRestored, .recompressionFailed, .malformed:
+            false
+        }
+    }
+
     /// The invalid records, for the `RecordErrors` field of the response (Produce v8, KIP-467).
     public var recordRejections: [RecordRejection] {
         guard case .invalidRecords(let records) = self else { return [] }
@@ -92,7 +105,10 @@ extension RecordBatchError {
             case .limitExceeded: .messageTooLarge
             case .invalidLevel, .libraryFailed: .unknownServerError
             }
-        case .truncated, .unsupportedMagic, .invalidOffsets, .invalidRecordCount, .malformedRecord,
+        // Formats 0 and 1 exist, but a Produce request must not contain them.
+        case .unsupportedMagic(let magic):
+            (0...1).contains(magic) ? .invalidRecord : .corruptMessage
+        case .truncated, .invalidOffsets, .invalidRecordCount, .malformedRecord,
             .trailingBytes, .malformedControlRecord:
             .invalidRecord
         }

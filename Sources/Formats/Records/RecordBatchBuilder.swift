@@ -213,7 +213,7 @@ extension RecordBatchBuilder {
             attributes: RecordBatchAttributes(
                 timestampType: header.timestampType, isTransactional: header.isTransactional,
                 isControl: header.isControl),
-            lastOffsetDelta: header.lastOffsetDelta, baseTimestamp: header.maxTimestamp,
+            lastOffsetDelta: header.lastOffsetDelta, baseTimestamp: .none,
             maxTimestamp: header.maxTimestamp, producerID: header.producerID,
             producerEpoch: header.producerEpoch, baseSequence: header.baseSequence, recordCount: 0
         ).batch(with: .empty)

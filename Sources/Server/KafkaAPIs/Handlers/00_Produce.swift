@@ -43,9 +43,14 @@ enum ProduceHandler {
                 context, shard, plan, outcomes, acknowledgement, throttleTime: remainingThrottle)
         }
         guard let acknowledgement else {
-            operation.finished(
-                plan.positions.map { ($0, .failure(.invalidRequiredAcks)) })
-            return
+            let image = shard.context.image
+            let errors = plan.parts.map { part -> (Int, ProducePartitionResult) in
+                let exists = image.partition(part.key) != nil
+                return (
+                    part.index, .failure(exists ? .invalidRequiredAcks : .unknownTopicOrPartition)
+                )
+            }
+            return operation.finished(plan.rejected + errors)
         }
         if !plan.unknownTopicBatches.isEmpty {
             shard.appender.recordRejections(of: plan.unknownTopicBatches)
@@ -140,8 +145,6 @@ private struct FlattenedProduceRequest {
             }
         }
     }
-
-    var positions: Range<Int> { 0..<count }
 
     func response(
         _ outcomes: [ProducePartitionResult], _ context: RequestContext, image: MetadataImage

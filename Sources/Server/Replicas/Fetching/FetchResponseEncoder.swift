@@ -105,7 +105,11 @@ package struct FetchResponseEncoder: ~Copyable {
         frame.writer.int64(result.highWatermark.rawValue)
         frame.writer.int64(result.lastStableOffset.rawValue)
         if version >= 5 { frame.writer.int64(result.logStartOffset.rawValue) }
-        writeAbortedTransactions(result.abortedTransactions)
+        // Kafka sends an empty list instead of null with the errors that it finds before it reads a partition.
+        let isUnread =
+            result.error == .unknownTopicOrPartition || result.error == .unknownTopicId
+            || result.error == .topicAuthorizationFailed
+        writeAbortedTransactions(isUnread ? [] : result.abortedTransactions)
         if version >= 11 { frame.writer.int32((result.preferredReplica ?? .none).rawValue) }
         records(result.records)
         if isFlexible { writePartitionTaggedFields(result) }

@@ -111,7 +111,9 @@ extension Partition {
             return .needsSchemaRefresh
         }
         context.metrics.recordBatchRejection(error)
-        return .rejected(ProducePartitionResult(error))
+        var outcome = ProducePartitionResult(error)
+        if error.reportsLogStartOffset { outcome.logStartOffset = log.earliestOffset }
+        return .rejected(outcome)
     }
 
     /// Returns the configuration for validating a partition's records on the event loop, which limits decompression.
@@ -205,7 +207,8 @@ extension Partition {
                 return .appended(outcome, requiredOffset: result.lastOffset.next)
             case .duplicate(let earlier):
                 outcome.baseOffset = earlier.firstOffset
-                if settings.hasAppendTimes { outcome.logAppendTime = earlier.timestamp }
+                // Kafka returns the timestamp of a duplicate even if the topic uses `CreateTime`.
+                outcome.logAppendTime = earlier.timestamp
                 outcome.logStartOffset = log.earliestOffset
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
@@ -291,7 +294,11 @@ extension Partition {
     private func handleAppendError(_ error: LogError) -> ProducePartitionResult {
         switch error {
         case .batchTooLarge: return .failure(.recordListTooLarge, error.description)
-        case .producer(let fault): return .failure(fault.errorCode, error.description)
+        case .producer(let fault):
+            // The log start offset shows a producer whether retention has removed its state (KIP-360).
+            var outcome = ProducePartitionResult.failure(fault.errorCode, error.description)
+            outcome.logStartOffset = log.earliestOffset
+            return outcome
         case .corruptBatch: return .failure(.corruptMessage, error.description)
         case .file, .partialWrite, .midLogCorruption, .corruptFile, .oldFormat, .topicIDMismatch,
             .missingRecords, .closed:

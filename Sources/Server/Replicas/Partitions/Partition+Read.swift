@@ -371,6 +371,7 @@ extension Partition {
         }
         var result = FetchPartitionResult()
         result.highWatermark = highWatermark
+        result.lastStableOffset = lastStableOffset
         result.logStartOffset = log.earliestOffset
         result.divergingEpoch = own
         return result

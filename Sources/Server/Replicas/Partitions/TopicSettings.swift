@@ -57,8 +57,6 @@ package struct TopicSettings: Sendable {
         validation = BatchValidationConfig(of: topic)
     }
 
-    var hasAppendTimes: Bool { validation.timestampType == .logAppendTime }
-
     /// Returns the batch validation rules for a Produce request of `version`.
     package func validation(produceVersion version: Int16) -> BatchValidationConfig {
         var rules = validation

@@ -221,8 +221,9 @@ package final class FetchSessionManager: SessionWatchListener {
                         key: FetchKey(topic: reference, partition: partition.partition),
                         fetchOffset: Offset(partition.fetchOffset),
                         maxBytes: Int(max(partition.partitionMaxBytes, 0)),
-                        currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch),
-                        lastFetchedEpoch: LeaderEpoch(partition.lastFetchedEpoch),
+                        // As in Kafka, every negative epoch means that the client has no epoch.
+                        currentLeaderEpoch: LeaderEpoch(max(partition.currentLeaderEpoch, -1)),
+                        lastFetchedEpoch: LeaderEpoch(max(partition.lastFetchedEpoch, -1)),
                         logStartOffset: Offset(partition.logStartOffset),
                         knownHighWatermark: Offset(partition.highWatermark),
                         logCopy: LogCopyField(in: partition.unknownTaggedFields)))

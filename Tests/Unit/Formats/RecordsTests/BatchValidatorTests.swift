@@ -66,7 +66,7 @@ struct BatchValidatorTests {
         for magic in [0, 1, 3] as [UInt8] {
             let old = forged(GoldenBatches.plain) { $0[16] = magic }
             #expect(rejection(old) == .malformed(.unsupportedMagic(Int8(magic))))
-            #expect(rejection(old)?.errorCode == .invalidRecord)
+            #expect(rejection(old)?.errorCode == (magic < 2 ? .invalidRecord : .corruptMessage))
         }
         // A message of format 1 with one byte.
         let small = SharedBytes(
