@@ -84,20 +84,22 @@ extension Controller {
             throw ControllerError(
                 .invalidRequest, "\(name) is not a valid IP address. Host names are not resolved.")
         }
-        for (key, value) in alteration.limits { try check(key, value, ofAddress: isAddress) }
+        // The removal of a key that does not exist succeeds, even if the key is unknown.
+        for case (let key, let value?) in alteration.limits {
+            try check(key, value, ofAddress: isAddress)
+        }
         guard Set(alteration.limits.map(\.key)).count == alteration.limits.count else {
             throw ControllerError(.invalidRequest, "Each configuration key must appear once")
         }
     }
 
     private static func check(
-        _ key: String, _ value: Double?, ofAddress isAddress: Bool
+        _ key: String, _ value: Double, ofAddress isAddress: Bool
     ) throws(ControllerError) {
         guard let limit = ClientQuotaType(rawValue: key), limit.appliesToIPAddresses == isAddress
         else {
             throw ControllerError(.invalidRequest, "Invalid configuration key \(key)")
         }
-        guard let value else { return }
         guard value > 0, value.isFinite else {
             throw ControllerError(.invalidRequest, "Quota \(key) must be greater than 0")
         }

@@ -38,10 +38,7 @@ extension Controller {
                 let created = try create(topic, &placer, isWithinQuota, in: &draft)
                 guard draft.records.count <= recordsMax else { throw Self.tooManyPartitions }
                 names.add(topic.name)
-                let shown = CreatedTopic(
-                    id: validateOnly ? .zero : created.id, partitions: created.partitions,
-                    replicationFactor: created.replicationFactor, configs: created.configs)
-                results.append(TopicResult(name: topic.name, outcome: .success(shown)))
+                results.append(TopicResult(name: topic.name, outcome: .success(created)))
             } catch {
                 draft.rollBack(to: before, count)
                 results.append(TopicResult(name: topic.name, outcome: .failure(error)))

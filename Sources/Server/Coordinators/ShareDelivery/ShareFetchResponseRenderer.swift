@@ -79,8 +79,9 @@ package enum ShareFetchResponseRenderer {
         frame.writer.compactString(nil)
         frame.writer.int16(partition.acknowledgement.rawValue)
         frame.writer.compactString(nil)
-        frame.writer.int32((result.currentLeader?.id ?? .none).rawValue)
-        frame.writer.int32((result.currentLeader?.epoch ?? .none).rawValue)
+        let leader = result.leaderFields(withAcknowledgementError: partition.acknowledgement)
+        frame.writer.int32(leader.id)
+        frame.writer.int32(leader.epoch)
         frame.writer.unsignedVarint(0)
         frame.writer.unsignedVarint(UInt32(result.recordBytes + 1))
         frame.add(result.records)
@@ -106,5 +107,19 @@ extension Array {
         }
         if begin < endIndex { chunks.append(self[begin...]) }
         return chunks
+    }
+}
+
+extension SharePartitionResult {
+    /// Returns the current leader for a ShareFetch or ShareAcknowledge response. Both values are -1 if the broker is
+    /// not the leader and knows no other one. As in Kafka, they are 0 if the response has no error about the leader.
+    package func leaderFields(withAcknowledgementError other: ErrorCode = .none) -> (
+        id: Int32, epoch: Int32
+    ) {
+        if let currentLeader { return (currentLeader.id.rawValue, currentLeader.epoch.rawValue) }
+        let isStale = [error, other].contains {
+            $0 == .notLeaderOrFollower || $0 == .fencedLeaderEpoch
+        }
+        return isStale ? (-1, -1) : (0, 0)
     }
 }

@@ -18,12 +18,15 @@ extension TokenExpiryResponse {
     init(_ outcome: Result<Timestamp, ControllerError>) {
         self.init()
         errorCode = outcome.rejection?.code ?? .none
-        expiryTimestampMs = (outcome.value ?? .none).rawValue
+        expiryTimestampMs = outcome.value?.rawValue ?? 0
     }
 
     /// Returns an error response if the client may not use the delegation token APIs, and nil otherwise.
     static func errorResponse(of context: RequestContext) -> Self? {
-        context.mayHandleTokens
-            ? nil : Self(.failure(ControllerError(.delegationTokenRequestNotAllowed)))
+        guard !context.mayHandleTokens else { return nil }
+        var response = Self()
+        response.errorCode = .delegationTokenRequestNotAllowed
+        response.expiryTimestampMs = Timestamp.none.rawValue
+        return response
     }
 }

@@ -97,7 +97,7 @@ extension RequestScope {
                     denied.errorMessage = RequestAuthorizer.hiddenTopicsMessage
                     return reply(denied)
                 }
-                if includesOperations {
+                if includesOperations, group.errorCode == .none {
                     group.authorizedOperations = access.operations(onGroup: groupID)
                 }
                 if includesHistory {

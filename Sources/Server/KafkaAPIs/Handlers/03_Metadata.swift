@@ -16,21 +16,45 @@ internal import WireMessages
 /// If auto-creation is enabled, a request for a missing topic starts its creation and returns
 /// UNKNOWN_TOPIC_OR_PARTITION without waiting, as in Kafka. The client retries.
 ///
-/// - v1: a null topic list selects all topics and an empty list selects none (KIP-4).
+/// - v1: a null topic list selects all topics and an empty list selects none. Unavailable replicas are listed (KIP-4).
 /// - v4: the request can disable topic auto-creation.
 /// - v6: returns LISTENER_NOT_FOUND if the leader does not have the client's listener.
 /// - v8: can return authorized operations (KIP-430). v11 removes those of the cluster.
-/// - v10: adds topic IDs (KIP-516).
-/// - v12: returns a null name for a topic ID that cannot be resolved.
+/// - v10: returns topic IDs (KIP-516).
+/// - v12: selects topics by ID, and returns a null name for a topic ID that cannot be resolved.
 enum MetadataHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
-        let request: MetadataRequest = try scope.request()
+        guard let request = selectingTopics(of: try scope.request(), scope.context) else { return }
         guard let cluster = scope.shard.controlPlane, namesUnknownTopic(request, scope) else {
             return respond(to: request, scope)
         }
         // The topic may have been created a moment ago through another broker.
         let bound = LoopBound(scope, on: scope.shard.context.loop)
         cluster.run { $0.barrier.wait { bound.run { respond(to: request, $0) } } }
+    }
+
+    /// Returns the request with only its topic IDs if it has any, because Kafka then ignores all topic names. Before
+    /// v12, a request must name every topic. Otherwise this method responds with INVALID_REQUEST and returns nil.
+    private static func selectingTopics(
+        of request: MetadataRequest, _ context: RequestContext
+    ) -> MetadataRequest? {
+        guard let topics = request.topics,
+            topics.contains(where: { $0.name == nil || !$0.topicID.isZero })
+        else { return request }
+        guard context.version >= 12 else {
+            var response = MetadataResponse()
+            response.topics = topics.map {
+                .init(errorCode: .invalidRequest, name: $0.name ?? "", topicID: $0.topicID)
+            }
+            context.respond(response)
+            return nil
+        }
+        let identified = topics.filter { !$0.topicID.isZero }
+        var selected = request
+        if !identified.isEmpty {
+            selected.topics = identified.map { .init(topicID: $0.topicID, name: nil) }
+        }
+        return selected
     }
 
     private static func namesUnknownTopic(_ request: MetadataRequest, _ scope: RequestScope) -> Bool
@@ -162,7 +186,7 @@ private struct TopicMetadataBuilder {
             if let found, access.mayDescribe(topic: found.name) { return topic(found) }
             return MetadataResponse.MetadataResponseTopic(
                 errorCode: found == nil ? .unknownTopicId : .topicAuthorizationFailed,
-                name: version >= 12 ? nil : "", topicID: requested.topicID)
+                name: nil, topicID: requested.topicID)
         }
         guard access.mayDescribe(topic: name) else {
             return .init(errorCode: .topicAuthorizationFailed, name: name)
@@ -212,6 +236,19 @@ private struct TopicMetadataBuilder {
             entry.leaderID = -1
             entry.errorCode = .leaderNotAvailable
         }
+        if version == 0 { removeUnavailableReplicas(from: &entry) }
         return entry
+    }
+
+    /// A v0 client expects every replica in the list of brokers, so the response omits the others and reports an error.
+    private func removeUnavailableReplicas(
+        from entry: inout MetadataResponse.MetadataResponsePartition
+    ) {
+        let available = Set(shard.context.image.advertisedBrokers.map(\.id.rawValue))
+        if entry.errorCode == .none, !entry.replicaNodes.allSatisfy(available.contains) {
+            entry.errorCode = .replicaNotAvailable
+        }
+        entry.replicaNodes.removeAll { !available.contains($0) }
+        entry.isrNodes.removeAll { !available.contains($0) }
     }
 }

@@ -26,8 +26,11 @@ enum OffsetCommitHandler {
         let wire: OffsetCommitRequest = try scope.request()
         let context = scope.context
         let request = commit(wire, context.version, scope.shard.context.image)
+        guard request.hasKnownPartition else {
+            return context.respond(response(request.errorCodes(after: .error(.none)), wire))
+        }
         scope.submit(toGroup: request.groupID) { reply in
-            response(reply, wire)
+            response(request.errorCodes(after: reply), wire)
         } operation: { stateMachine, ticket, now, time in
             stateMachine.commit(request, ticket, now: now, time: time)
         }
@@ -52,9 +55,8 @@ enum OffsetCommitHandler {
     }
 
     private static func response(
-        _ reply: GroupReply, _ wire: OffsetCommitRequest
+        _ codes: [ErrorCode], _ wire: OffsetCommitRequest
     ) -> OffsetCommitResponse {
-        let codes = OffsetErrorCodes(reply)
         var index = 0
         let topics = wire.topics.map { topic in
             OffsetCommitResponse.OffsetCommitResponseTopic(
@@ -105,6 +107,15 @@ extension OffsetCommit {
             if !(0..<partitionCount).contains(Int(wire.partitionIndex)) { entry.error = notFound }
             entries.append(entry)
         }
+    }
+
+    /// False if none of the partitions exists. As in Kafka, such a request does not reach the coordinator.
+    var hasKnownPartition: Bool { entries.contains { $0.error == .none } }
+
+    /// Returns the error code of each entry. An unknown partition keeps its error if the whole request has failed.
+    func errorCodes(after reply: GroupReply) -> [ErrorCode] {
+        let codes = OffsetErrorCodes(reply)
+        return entries.enumerated().map { $1.error == .none ? codes[$0] : $1.error }
     }
 }
 

@@ -20,19 +20,16 @@ enum JoinGroupHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: JoinGroupRequest = try scope.request()
         let context = scope.context
-        let memberID = wire.memberID
         let request = JoinRequest(wire, scope)
         scope.submit(toGroup: wire.groupID) { reply in
-            response(reply, memberID, context.version)
+            response(reply, context.version)
         } operation: { stateMachine, ticket, now, time in
             stateMachine.join(request, ticket, now: now, time: time)
         }
     }
 
-    private static func response(
-        _ reply: GroupReply, _ memberID: Identifier, _ version: Int16
-    ) -> JoinGroupResponse {
-        var response = JoinGroupResponse(protocolName: version >= 7 ? nil : "", memberID: memberID)
+    private static func response(_ reply: GroupReply, _ version: Int16) -> JoinGroupResponse {
+        var response = JoinGroupResponse(protocolName: version >= 7 ? nil : "")
         switch reply {
         case .joined(let joined):
             response.errorCode = joined.error

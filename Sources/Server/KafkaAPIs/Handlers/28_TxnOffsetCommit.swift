@@ -37,7 +37,10 @@ enum TxnOffsetCommitHandler {
             addsPartition: context.version >= implicitAddVersion)
         let producer = TransactionalOffsetProducer(
             id: verification.producer.id, epoch: verification.producer.epoch)
-        @Sendable func respond(_ reply: GroupReply) { context.respond(response(reply, wire)) }
+        @Sendable func respond(_ reply: GroupReply) {
+            context.respond(response(request.errorCodes(after: reply), wire))
+        }
+        guard request.hasKnownPartition else { return respond(.error(.none)) }
         @Sendable func reject(_ error: ErrorCode) {
             respond(.error(clientError(error, to: context.version)))
         }
@@ -85,9 +88,8 @@ enum TxnOffsetCommitHandler {
     }
 
     private static func response(
-        _ reply: GroupReply, _ wire: TxnOffsetCommitRequest
+        _ codes: [ErrorCode], _ wire: TxnOffsetCommitRequest
     ) -> TxnOffsetCommitResponse {
-        let codes = OffsetErrorCodes(reply)
         var index = 0
         let topics = wire.topics.map { topic in
             TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic(

@@ -23,8 +23,7 @@ enum DescribeClusterHandler {
         let request: DescribeClusterRequest = try scope.request()
         guard try !ClusterMirrorHandler.handle(request, scope) else { return }
         let listener = scope.context.listener
-        var response = DescribeClusterResponse(
-            endpointType: request.endpointType, clusterID: scope.shard.context.node.clusterID)
+        var response = DescribeClusterResponse()
         let supportedType = listener.kind == .broker ? brokersType : controllersType
         if ![brokersType, controllersType].contains(request.endpointType) {
             response.errorCode = .unsupportedEndpointType
@@ -48,6 +47,8 @@ enum DescribeClusterHandler {
     ) {
         let shard = scope.shard
         let name = scope.context.listener.name
+        response.endpointType = request.endpointType
+        response.clusterID = shard.context.node.clusterID
         if request.includeClusterAuthorizedOperations {
             response.clusterAuthorizedOperations = scope.access.clusterOperations
         }

@@ -13,6 +13,13 @@ internal import WireMessages
 enum DescribeTopicPartitionsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeTopicPartitionsRequest = try scope.request()
+        guard hasValidCursor(request) else {
+            var response = DescribeTopicPartitionsResponse()
+            response.topics = request.topics.map {
+                .init(errorCode: .invalidRequest, name: $0.name)
+            }
+            return scope.context.respond(response)
+        }
         let shard = scope.shard
         let limit = min(
             max(Int(request.responsePartitionLimit), 1),
@@ -46,6 +53,13 @@ enum DescribeTopicPartitionsHandler {
         scope.context.respond(page.response)
     }
 
+    /// Returns false if the cursor has a negative partition, or a topic that the request does not select.
+    private static func hasValidCursor(_ request: DescribeTopicPartitionsRequest) -> Bool {
+        guard let cursor = request.cursor else { return true }
+        return cursor.partitionIndex >= 0
+            && (request.topics.isEmpty || request.topics.contains { $0.name == cursor.topicName })
+    }
+
     private struct Page {
         let shard: Shard
         let listener: String
@@ -55,6 +69,7 @@ enum DescribeTopicPartitionsHandler {
 
         mutating func addMissing(_ name: Identifier) {
             guard response.nextCursor == nil else { return }
+            guard remainingPartitions > 0 else { return setNextCursor(at: name, 0) }
             let isValid = TopicNameValidator.validationError(in: name) == nil
             response.topics.append(
                 .init(

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Coordinators
+internal import Metadata
 internal import Model
 internal import Replicas
 internal import RequestDispatch
@@ -36,7 +37,7 @@ enum ShareAcknowledgeHandler {
         } catch {
             return reject(context, error.code)
         }
-        let acknowledgements = request.acknowledgements
+        let acknowledgements = request.acknowledgements(in: shard.context.image)
         shard.shares.acknowledge(acknowledgements, by: member, scope.access) { results in
             respond(context, shard, member, Array(zip(acknowledgements.map(\.key), results)))
             if isLast { shard.shares.endShareSession(of: member) }
@@ -60,12 +61,10 @@ enum ShareAcknowledgeHandler {
                 topicID: topic.first?.key.topicID.uuid ?? .zero,
                 partitions: topic.map { key, result in
                     leaders.add(result.currentLeader)
-                    let leader = result.currentLeader
+                    let leader = result.leaderFields()
                     return .init(
                         partitionIndex: key.partition, errorCode: result.error,
-                        currentLeader: .init(
-                            leaderID: (leader?.id ?? .none).rawValue,
-                            leaderEpoch: (leader?.epoch ?? .none).rawValue))
+                        currentLeader: .init(leaderID: leader.id, leaderEpoch: leader.epoch))
                 })
         }
         response.nodeEndpoints = leaders.endpoints.map {
@@ -77,11 +76,15 @@ enum ShareAcknowledgeHandler {
 }
 
 extension ShareAcknowledgeRequest {
-    fileprivate var acknowledgements: [PartitionAcknowledgements] {
+    /// Returns the partitions that the response lists: those with acknowledgements, and those that do not exist.
+    fileprivate func acknowledgements(in image: MetadataImage) -> [PartitionAcknowledgements] {
         topics.flatMap { topic in
-            topic.partitions.map { partition in
-                PartitionAcknowledgements(
-                    PartitionKey(TopicID(topic.topicID), partition.partitionIndex),
+            topic.partitions.compactMap { partition in
+                let key = PartitionKey(TopicID(topic.topicID), partition.partitionIndex)
+                guard !partition.acknowledgementBatches.isEmpty || image.partition(key) == nil
+                else { return nil }
+                return PartitionAcknowledgements(
+                    key,
                     partition.acknowledgementBatches.map {
                         .init(
                             first: Offset($0.firstOffset), last: Offset($0.lastOffset),

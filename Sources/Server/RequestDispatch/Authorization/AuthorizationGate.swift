@@ -21,6 +21,9 @@ struct AuthorizationGate: Sendable {
     /// checks.
     static let passThrough = AuthorizationGate { scope, _ in scope }
 
+    /// The error message for a denied operation on the cluster.
+    static let clusterDenial = "Cluster authorization failed."
+
     /// The result of authorizing a request.
     enum AuthorizationResult<Response: ResponseMessage> {
         /// The handler serves the request, and the response is sent unchanged.
@@ -63,16 +66,22 @@ struct AuthorizationGate: Sendable {
 
     /// Returns a gate that authorizes each element of a list. It removes the unauthorized elements from
     /// the request and appends an error result for each to the response.
+    ///
+    /// - Parameter hasFailed: Returns true if the whole request has failed. The gate then appends no results.
     static func perEntry<Request: RequestMessage, Part: Sendable, Result>(
         _ type: Request.Type, _ parts: FieldPath<Request, [Part]>,
         _ results: FieldPath<Request.Response, [Result]>,
+        unless hasFailed: @escaping @Sendable (Request.Response) -> Bool = { _ in false },
         allowIf isAllowed: @escaping @Sendable (Part, RequestScope, RequestAuthorizer) -> Bool,
         else errorResult: @escaping @Sendable (Part) -> Result
     ) -> AuthorizationGate {
         checking(type) { request, scope, access in
             let denied = request[keyPath: parts].extractDenied { isAllowed($0, scope, access) }
             guard !denied.isEmpty else { return .allowed }
-            return .partiallyDenied { $0[keyPath: results] += denied.map(errorResult) }
+            return .partiallyDenied { response in
+                guard !hasFailed(response) else { return }
+                response[keyPath: results] += denied.map(errorResult)
+            }
         }
     }
 
@@ -94,7 +103,7 @@ struct AuthorizationGate: Sendable {
     ) -> AuthorizationGate {
         cluster(type, operation) {
             $0[keyPath: code] = .clusterAuthorizationFailed
-            $0[keyPath: message] = "Cluster authorization failed."
+            $0[keyPath: message] = clusterDenial
         }
     }
 

@@ -9,7 +9,13 @@ internal import WireMessages
 extension AuthorizationGate {
     static let groups: [ApiKey: AuthorizationGate] = [
         .findCoordinator: .checking(FindCoordinatorRequest.self, authorizeFindCoordinator),
-        .joinGroup: .group(JoinGroupRequest.self, .read, \.groupID, \.errorCode),
+        .joinGroup: .checking(JoinGroupRequest.self) { request, scope, access in
+            guard !access.authorize(.read, .group, request.groupID) else { return .allowed }
+            return .denied(
+                .init(
+                    errorCode: .groupAuthorizationFailed,
+                    protocolName: scope.context.version >= 7 ? nil : ""))
+        },
         .syncGroup: .group(SyncGroupRequest.self, .read, \.groupID, \.errorCode),
         .heartbeat: .group(HeartbeatRequest.self, .read, \.groupID, \.errorCode),
         .leaveGroup: .group(LeaveGroupRequest.self, .read, \.groupID, \.errorCode),
@@ -32,6 +38,7 @@ extension AuthorizationGate {
         ).then(
             .perEntry(
                 OffsetDeleteRequest.self, \.topics, \.topics,
+                unless: { $0.errorCode != ErrorCode.none },
                 allowIf: { $2.authorize(.read, .topic, $0.name) },
                 else: { topic in
                     .init(

@@ -22,6 +22,7 @@ extension AuthorizationGate {
         ).then(
             .perEntry(
                 AlterShareGroupOffsetsRequest.self, \.topics, \.responses,
+                unless: { $0.errorCode != ErrorCode.none },
                 allowIf: { $2.authorize(.read, .topic, $0.topicName) },
                 else: { topic in
                     .init(
@@ -37,6 +38,7 @@ extension AuthorizationGate {
         ).then(
             .perEntry(
                 DeleteShareGroupOffsetsRequest.self, \.topics, \.responses,
+                unless: { $0.errorCode != ErrorCode.none },
                 allowIf: { $2.authorize(.read, .topic, $0.topicName) },
                 else: { .init(topicName: $0.topicName, errorCode: .topicAuthorizationFailed) })),
     ]

@@ -59,10 +59,34 @@ extension AuthorizationGate {
             return .denied(
                 ElectLeadersResponse.unauthorized(request, version: scope.context.version))
         },
-        .alterPartitionReassignments: .cluster(
-            AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
-        .listPartitionReassignments: .cluster(
-            ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
+        .alterPartitionReassignments: .checking(AlterPartitionReassignmentsRequest.self) {
+            request, _, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            var response = AlterPartitionReassignmentsResponse(
+                errorCode: .clusterAuthorizationFailed, errorMessage: clusterDenial)
+            response.responses = request.topics.map { topic in
+                .init(
+                    name: topic.name,
+                    partitions: topic.partitions.map {
+                        .init(
+                            partitionIndex: $0.partitionIndex,
+                            errorCode: .clusterAuthorizationFailed, errorMessage: clusterDenial)
+                    })
+            }
+            return .denied(response)
+        },
+        .listPartitionReassignments: .checking(ListPartitionReassignmentsRequest.self) {
+            request, _, access in
+            guard !access.authorize(.describe) else { return .allowed }
+            var response = ListPartitionReassignmentsResponse(
+                errorCode: .clusterAuthorizationFailed, errorMessage: clusterDenial)
+            response.topics = (request.topics ?? []).map { topic in
+                .init(
+                    name: topic.name,
+                    partitions: topic.partitionIndexes.map { .init(partitionIndex: $0) })
+            }
+            return .denied(response)
+        },
         // A broker requests health data from a controller by sending DescribeQuorum with a tagged field. Such a request
         // requires ClusterAction instead of Describe, so that brokers need no permission besides ClusterAction.
         .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
@@ -70,7 +94,7 @@ extension AuthorizationGate {
             guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }
             var response = DescribeQuorumResponse()
             response.errorCode = .clusterAuthorizationFailed
-            response.errorMessage = "Cluster authorization failed."
+            response.errorMessage = clusterDenial
             return .denied(response)
         },
         .updateFeatures: .cluster(
@@ -110,8 +134,16 @@ extension AuthorizationGate {
             }
             return .denied(response)
         },
-        .describeUserScramCredentials: .cluster(
-            DescribeUserScramCredentialsRequest.self, .describe, \.errorCode, \.errorMessage),
+        .describeUserScramCredentials: .checking(DescribeUserScramCredentialsRequest.self) {
+            request, _, access in
+            guard !access.authorize(.describe) else { return .allowed }
+            var response = DescribeUserScramCredentialsResponse(
+                errorCode: .clusterAuthorizationFailed, errorMessage: clusterDenial)
+            response.results = (request.users ?? []).map { _ in
+                .init(errorCode: .clusterAuthorizationFailed, errorMessage: clusterDenial)
+            }
+            return .denied(response)
+        },
         .alterUserScramCredentials: .checking(AlterUserScramCredentialsRequest.self) {
             request, _, access in
             guard !access.authorize(.alter) else { return .allowed }
@@ -164,8 +196,13 @@ extension AuthorizationGate {
             }),
         .listConfigResources: .cluster(
             ListConfigResourcesRequest.self, .describeConfigs, \.errorCode),
-        .describeClientQuotas: .cluster(
-            DescribeClientQuotasRequest.self, .describeConfigs, \.errorCode, \.errorMessage),
+        .describeClientQuotas: .checking(DescribeClientQuotasRequest.self) { _, _, access in
+            guard !access.authorize(.describeConfigs) else { return .allowed }
+            return .denied(
+                .init(
+                    errorCode: .clusterAuthorizationFailed, errorMessage: clusterDenial,
+                    entries: nil))
+        },
         .alterClientQuotas: .checking(AlterClientQuotasRequest.self) { request, _, access in
             guard !access.authorize(.alterConfigs) else { return .allowed }
             var response = AlterClientQuotasResponse()

@@ -33,7 +33,7 @@ public struct NewTopic: Sendable {
 
 /// A topic that was created, or that passed validation in a validate-only request.
 public struct CreatedTopic: Sendable {
-    /// The topic id, or `.zero` in a validate-only request.
+    /// The topic ID. In a validate-only request, no topic receives this ID.
     public let id: TopicID
     public let partitions: Int32
     public let replicationFactor: Int16

@@ -41,8 +41,8 @@ struct ShareFetchResponseRendererTests {
             entry.partitionIndex = partition.key.partition
             entry.errorCode = partition.result.error
             entry.acknowledgeErrorCode = partition.acknowledgement.rawValue
-            entry.currentLeader.leaderID = partition.result.currentLeader?.id.rawValue ?? -1
-            entry.currentLeader.leaderEpoch = partition.result.currentLeader?.epoch.rawValue ?? -1
+            entry.currentLeader.leaderID = partition.result.currentLeader?.id.rawValue ?? 0
+            entry.currentLeader.leaderEpoch = partition.result.currentLeader?.epoch.rawValue ?? 0
             if !partition.result.acquired.isEmpty {
                 entry.records = [1, 2, 3, 4, 5]
                 entry.acquiredRecords = [

@@ -101,7 +101,7 @@ struct TopicTests {
             [NewTopic(name: "t", partitions: 3)], validateOnly: true)
         #expect(result.records.isEmpty)
         let tried = try result.response[0].outcome.get()
-        #expect(tried.id == .zero && tried.partitions == 3)
+        #expect(tried.id != .zero && tried.partitions == 3)
     }
 
     @Test func `a topic name that collides with an earlier one in the same request is rejected`()
