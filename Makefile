@@ -76,7 +76,7 @@ BIOME := $(BUILD)/biome/bin/biome
 .PHONY: deps packages python java build quick quick-test debug-build executables edit-build lint-sources test test-ci test-product test-all \
 	unit seeds integration ci-deps test-packages ci-packages all-packages core-python deps-notice \
 	simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
-	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
+	debezium-bench librdkafka-suite interop differential upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
 	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories game-day \
 	thread-sanitizer
 
@@ -377,6 +377,12 @@ interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mi
 	@$(MAKE) --no-print-directory all-packages debug-build python
 	KAFKA_HOME='$(KAFKA_HOME)' $(PYTEST) --verbose --binary=$(or $(BINARY),$(TESTED)) \
 	  $(or $(TESTS:%=Tests/Interop/%.py),Tests/Interop)
+
+differential: ## run generated histories on the Apache Kafka in KAFKA_HOME and on Martlet, and compare the responses; SEEDS=a-b BINARY=path
+	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
+	@$(MAKE) --no-print-directory $(if $(BINARY),,executables) core-python
+	KAFKA_HOME='$(KAFKA_HOME)' MARTLET_HISTORIES=$(or $(SEEDS),1001-1100) $(PYTEST) --capture=no --time-limit=14400 \
+	  --binary=$(or $(BINARY),$(TESTED)) Tests/Interop/test_differential.py
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
 upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=commit to this build and back, under load

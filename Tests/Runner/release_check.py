@@ -65,6 +65,7 @@ def all_parts(products):
         f"SEEDS={FIRST_SEED + index * SEEDS_PER_PART}-{FIRST_SEED + (index + 1) * SEEDS_PER_PART - 1}"
         for index in range(SEED_PARTS)
     ]
+    differential = ["make", "differential", f"SEEDS={FIRST_SEED}-{FIRST_SEED + 999}", f"BINARY={BINARY}"]
     return [
         Part("build", ["make", "deps", "build"]),
         # The part `unit` includes the architecture tests, for which `make lint` would relink the test executable.
@@ -77,6 +78,7 @@ def all_parts(products):
         suite("containers", "docker-test", needs_container_engine),
         suite("kubernetes", "kubernetes-test", lambda: needs_root() or needs_container_engine()),
         Part("interop", [*stages, "interop"], needs_kafka),
+        Part("differential", differential, needs_kafka),
         without_binary("thread-sanitizer", ["make", "thread-sanitizer"], obstacle=needs_root),
         Part("rolling-restart", ["make", "bench", "ONLY=rolling-restart", f"BINARY={BINARY}"], needs_root),
         Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"]),

@@ -1,0 +1,84 @@
+"""The parts of the differential test that need no cluster: the generator, the comparison, the reducer and the table."""
+
+import os
+import unittest
+
+from support import ROOT
+from support.clients import schemas
+from support.clients.raw_client import frame
+from support.differential import fields, permitted
+from support.differential.bindings import Bindings
+from support.differential.comparison import Difference, first_difference
+from support.differential.generator import generate
+from support.differential.history import RESTARTS, STEADY, Disconnect, Fault, History, Request
+from support.differential.reduction import reduce
+
+
+class Table(unittest.TestCase):
+    def test_every_entry_cites_a_row_of_the_documented_differences(self):
+        with open(os.path.join(ROOT, "docs", "differences-from-kafka.md")) as page:
+            rows = {line.split("|")[1].strip() for line in page if line.startswith("|")}
+        cited = {*(entry.row for entry in permitted.PERMITTED + permitted.UNRESOLVED), *permitted.UNOBSERVED_ROWS}
+        self.assertEqual(cited - rows, set())
+
+
+class Generator(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.histories = [generate(seed) for seed in range(1, 121)]
+
+    def test_a_seed_repeats_its_history(self):
+        self.assertEqual(generate(10), self.histories[9])
+
+    def test_every_history_has_the_faults_of_its_profile_in_order(self):
+        for history in self.histories:
+            self.assertEqual(tuple(step for step in history.steps if isinstance(step, Fault)), history.profile.faults)
+
+    def test_histories_contain_every_version_of_every_client_api_in_an_encodable_form(self):
+        requests = {
+            (step.api, step.version): step
+            for history in self.histories
+            for step in history.steps
+            if isinstance(step, Request)
+        }
+        self.assertEqual(set(requests), {(api, each) for api in fields.CLIENT_APIS for each in fields.versions(api)})
+        for (api, version), request in requests.items():
+            resolved = Bindings("prefix-", "user").resolve(request.fields)
+            frame(api, version, **schemas.project(schemas.request(api), resolved, version))
+
+
+class Comparison(unittest.TestCase):
+    history = History(0, STEADY, 2 * (Request("a", "ConsumerGroupHeartbeat", 1, {}),))
+
+    def compare(self, kafka, martlet):
+        return first_difference(self.history, *([{"Response": each} for each in side] for side in (kafka, martlet)))
+
+    def test_a_permitted_difference_does_not_hide_another_difference_of_the_same_step(self):
+        kafka, martlet = {"HeartbeatIntervalMs": 5000, "MemberEpoch": 2}, {"HeartbeatIntervalMs": 250, "MemberEpoch": 3}
+        self.assertEqual(self.compare([kafka, {}], [martlet, {}]).signature, "ConsumerGroupHeartbeat MemberEpoch")
+        self.assertIsNone(self.compare([kafka, {}], [martlet | {"MemberEpoch": 2}, {}]))
+
+    def test_a_permitted_difference_is_permitted_in_one_direction_only(self):
+        self.assertIsNotNone(self.compare([{"HeartbeatIntervalMs": 250}, {}], [{"HeartbeatIntervalMs": 5000}, {}]))
+
+    def test_a_missing_array_element_is_a_difference(self):
+        difference = self.compare([{}, {"Members": {"[a]": {}}}], [{}, {"Members": []}])
+        self.assertEqual((difference.index, difference.martlet), (1, permitted.ABSENT))
+
+    def test_a_wait_that_expires_on_both_systems_is_a_difference(self):
+        transcript = [{"Failure": "expired"}, {}]
+        self.assertIsNotNone(first_difference(self.history, transcript, transcript))
+
+
+class Reduction(unittest.TestCase):
+    def test_only_the_faults_and_the_steps_that_cause_a_difference_remain(self):
+        causes = [Disconnect("7"), Disconnect("40"), Disconnect("71")]
+
+        def difference_of(history):
+            if all(step in history.steps for step in causes):
+                return Difference(history, history.steps.index(causes[-1]), ("Value",), 1, 2, ())
+
+        steps = [Disconnect(str(number)) for number in range(100)]
+        history = History(0, RESTARTS, (*steps[:50], *RESTARTS.faults, *steps[50:]))
+        reduced = reduce(difference_of(history), lambda histories: list(map(difference_of, histories)))
+        self.assertEqual(reduced.history.steps, (*causes[:2], *RESTARTS.faults, causes[2]))

@@ -1,0 +1,102 @@
+"""Compares Kafka's transcript of a history with Martlet's."""
+
+from dataclasses import dataclass
+
+from support.differential import permitted
+from support.differential.history import History, Request
+from support.differential.permitted import ABSENT
+
+
+@dataclass(frozen=True)
+class Difference:
+    """One value that differs between the observations of a step."""
+
+    history: History
+    index: int
+    # The keys from the observation to the value. A key in brackets selects an element of an array.
+    path: tuple
+    kafka: object
+    martlet: object
+    # Kafka's and Martlet's observation of the step.
+    observations: tuple
+
+    @property
+    def step(self):
+        return self.history.steps[self.index]
+
+    @property
+    def api(self):
+        """The API of the response, or the kind of the step if the step is not a request."""
+        if " of " in self.path[0]:
+            return self.path[0].partition(" of ")[0]
+        return self.step.api if isinstance(self.step, Request) else type(self.step).__name__
+
+    @property
+    def field(self):
+        """The name of the value, or of the array of which the value is an element."""
+        return next(key for key in reversed(self.path) if not key.startswith("[")).partition(" of ")[0]
+
+    def is_error(self, kafka_code=None):
+        """Returns true if the error codes differ. With `kafka_code`, Kafka must have returned that code."""
+        return self.field.endswith("ErrorCode") and kafka_code in (None, self.kafka)
+
+    def parent(self, side):
+        """Returns the struct that contains the value, in Kafka's observation (0) or in Martlet's (1)."""
+        value = self.observations[side]
+        for key in self.path[:-1]:
+            value = value[int(key[1:-1])] if isinstance(value, list) else value[key]
+        return value
+
+    @property
+    def signature(self):
+        """A summary that stays the same while the history is reduced."""
+        codes = f" {self.kafka}/{self.martlet}" if self.is_error() else ""
+        return f"{self.api} {self.field}{codes}"
+
+    def __str__(self):
+        return (
+            f"Seed {self.history.seed} differs at step {self.index}: {self.step}\n"
+            f"  field:   {'.'.join(self.path)}\n  Kafka:   {self.kafka}\n  Martlet: {self.martlet}"
+        )
+
+
+def unequal_values(kafka, martlet, path=()):
+    """Yields the path and both values wherever two observations differ. Error codes come first."""
+    if kafka == martlet:
+        return
+    if isinstance(kafka, list) and isinstance(martlet, list) and len(kafka) == len(martlet):
+        if all(isinstance(each, dict) for each in kafka + martlet):
+            kafka, martlet = ({f"[{index}]": each for index, each in enumerate(side)} for side in (kafka, martlet))
+    # An empty array has no key field, so it has not become a dictionary.
+    if any(isinstance(side, dict) for side in (kafka, martlet)):
+        kafka, martlet = ({} if side == [] else side for side in (kafka, martlet))
+    if not (isinstance(kafka, dict) and isinstance(martlet, dict)):
+        yield path, kafka, martlet
+        return
+    for key in sorted(kafka.keys() | martlet.keys(), key=lambda key: (not key.endswith(("ErrorCode", "Failure")), key)):
+        yield from unequal_values(kafka.get(key, ABSENT), martlet.get(key, ABSENT), (*path, key))
+
+
+def first_difference(history, kafka, martlet, tally=None):
+    """Returns the first difference between two transcripts that is not permitted, or None.
+
+    `tally` is a counter, to which the function adds each entry of the table that the transcripts needed.
+    """
+    for index, observations in enumerate(zip(kafka, martlet, strict=True)):
+        unequal = unequal_values(*observations)
+        if "Failure" in observations[0]:
+            # Equal failures must not count as agreement, because the remaining steps were skipped.
+            failures = (each.get("Failure") for each in observations)
+            unequal = [(("Failure",), *failures)]
+        for path, *values in unequal:
+            difference = Difference(history, index, path, *values, observations)
+            entry = permitted.entry_for(difference)
+            if entry is None:
+                return difference
+            if tally is not None:
+                tally[entry] += 1
+            if entry.scope is permitted.Scope.HISTORY:
+                return None
+            if entry.scope is permitted.Scope.STEP:
+                break
+    return None

@@ -1,0 +1,34 @@
+"""The recorded transcripts of Kafka for a fixed set of seeds."""
+
+import json
+import lzma
+import os
+
+from support import ROOT
+from support.differential.generator import generate
+
+PATH = os.path.join(ROOT, "Tests", "Integration", "Differential", "kafka_transcripts.json.xz")
+RECORD_COMMAND = "make interop KAFKA_HOME=DIRECTORY TESTS=record_transcripts"
+# After the first 30 seeds come further seeds with restarts, and seeds that have found a difference. The seeds 10, 15
+# and 30 show whether compaction leaves empty batches. The seeds 74, 80 and 93 lose the response to a revocation.
+SEEDS = (*range(1, 31), 35, 45, 47, 49, 55, 60, 62, 73, 74, 80, 93, 99, 128)
+
+
+def save(kafka_version, pairs):
+    """Stores pairs of a history and Kafka's transcript of that history."""
+    recorded = {
+        history.seed: {"fingerprint": history.fingerprint, "transcript": transcript} for history, transcript in pairs
+    }
+    with lzma.open(PATH, "wt", preset=9) as file:
+        json.dump({"kafka": kafka_version, "seeds": recorded}, file, sort_keys=True, separators=(",", ":"))
+
+
+def load(profile):
+    """Returns the histories of the recorded seeds that have the profile, and Kafka's transcripts of them."""
+    with lzma.open(PATH, "rt") as file:
+        recorded = json.load(file)["seeds"]
+    histories = [history for history in map(generate, SEEDS) if history.profile == profile]
+    for history in histories:
+        if recorded.get(str(history.seed), {}).get("fingerprint") != history.fingerprint:
+            raise AssertionError(f"The history of seed {history.seed} is not the recorded one. Run `{RECORD_COMMAND}`.")
+    return histories, [recorded[str(history.seed)]["transcript"] for history in histories]
