@@ -70,5 +70,7 @@ class Histories(unittest.TestCase):
             reduced = reduce(difference, self.compare) if index < REDUCTIONS_MAX else None
             reports.append(f"{difference.signature}, in the seeds {seeds}\n{reduced or difference}")
             reports += [f"The reduced history:\n{reduced.history}"] if reduced else []
+        # A run takes long, so the reports of a profile appear before the next profile starts.
+        print(*reports, sep="\n\n", flush=True)
         self.assertFalse(bool(reports), "\n\n".join(reports))
         self.assertLessEqual(len(unstable), 1 + UNSTABLE_SHARE_MAX * len(histories))

@@ -311,6 +311,10 @@ UNRESOLVED = (
         Scope.STEP,
     ),
     Entry(
+        "OffsetForLeaderEpoch for an epoch below -1",
+        lambda d: d.api == "OffsetForLeaderEpoch" and -2 in values_of(d, "LeaderEpoch") and d.martlet == -1,
+    ),
+    Entry(
         "An ACL with an empty host",
         lambda d: d.api == "CreateAcls" and d.is_error(0) and "" in values_of(d, "Host"),
         Scope.HISTORY,
