@@ -154,9 +154,9 @@ class Execution:
             self.connections[key] = self.testbed.connect(*key[1:], client_id=request.actor)
         connection = self.connections[key]
         # Kafka completes the first join of an empty group on a timer thread, so no later request shows its end.
-        is_held = request.api in HOLDING_STATES and (
-            request.api != "JoinGroup" or self.settled_group(fields["GroupId"])["Members"]
-        )
+        is_held = request.api in HOLDING_STATES
+        if request.api == "JoinGroup":
+            is_held = self.settled_group(fields["GroupId"])["GroupState"] not in ("Empty", "Dead", "")
         try:
             connection.send(frame(request.api, request.version, request.actor, **fields))
             if is_held:

@@ -102,6 +102,11 @@ def throws_in_kafka(difference, *apis):
     return difference.api in apis and (response == CLOSED or UNKNOWN_SERVER_ERROR in codes)
 
 
+def has_only_plain_batches(difference):
+    batches = values_of(difference, "Records")
+    return bool(batches) and not any(getattr(each, "is_transactional", False) for each in batches)
+
+
 def has_empty_array(difference):
     names = ("Partitions", "PartitionData", "PartitionIndexes", "Topics")
     is_entry = difference.path[-1].startswith("[") and ABSENT in (difference.kafka, difference.martlet)
@@ -251,7 +256,7 @@ UNRESOLVED = (
     ),
     Entry(
         "A Produce request with a transactional ID but without a transactional batch",
-        lambda d: d.api == "Produce" and d.step.actor == RANDOM_ACTOR and d.is_error() and d.martlet == 53,
+        lambda d: d.is_error() and d.martlet == 53 and has_only_plain_batches(d),
         Scope.HISTORY,
     ),
     Entry("A group that never had a member, and has no offsets", is_group_without_offsets, Scope.STEP),
