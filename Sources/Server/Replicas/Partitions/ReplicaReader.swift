@@ -20,7 +20,7 @@ package final class ReplicaReader {
         package let isRetriable: Bool
         /// The error code of the replica's response, if the response had an error.
         private(set) var error: ErrorCode?
-        /// The end of the records that a follower lacks from the fetch offset on, if it has lost their segments.
+        /// The end of the records that a follower lacks from the fetch offset on, if it has lost or deleted them.
         package private(set) var missingEnd: Offset?
 
         init(_ cause: String, isRetriable: Bool = false) {
@@ -35,8 +35,10 @@ package final class ReplicaReader {
             ]
             self.init(error.name, isRetriable: retriable.contains(error))
             self.error = error
-            let isDamaged = error == .corruptMessage || error == .kafkaStorageError
-            if isDamaged, logStartOffset > .zero { missingEnd = logStartOffset }
+            let lacksRecords: [ErrorCode] = [
+                .corruptMessage, .kafkaStorageError, .offsetOutOfRange,
+            ]
+            if lacksRecords.contains(error), logStartOffset > .zero { missingEnd = logStartOffset }
         }
     }
 
