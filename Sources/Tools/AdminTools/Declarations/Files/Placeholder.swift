@@ -1,3 +1,5 @@
+internal import Configuration
+
 /// The detection of template placeholders that a deployment pipeline has left unresolved, such as `${PASSWORD}`.
 ///
 /// A random password can contain any sign, so a text counts only if the signs enclose something that looks like a name.
@@ -8,6 +10,8 @@ enum Placeholder {
     private static let enclosing = [("<", ">"), ("%", "%"), ("__", "__")]
 
     static func occurs(in text: String) -> Bool {
+        // A YAML block scalar ends with a line break.
+        let text = text.trimmed
         if text.hasPrefix("ENC[") { return true }
         let variable = text.dropFirst()
         if text.hasPrefix("$"), variable.first?.isLetter == true,
@@ -29,6 +33,6 @@ enum Placeholder {
     /// Returns true for a variable's name or path, optionally with a default value or a filter.
     private static func isExpression(_ text: Substring) -> Bool {
         text.contains(where: \.isLetter)
-            && text.allSatisfy { $0.isLetter || $0.isNumber || " _-.:/#|?=$'\"()".contains($0) }
+            && text.allSatisfy { $0.isLetter || $0.isNumber || " _-.,:/#|?=$'\"()[]".contains($0) }
     }
 }
