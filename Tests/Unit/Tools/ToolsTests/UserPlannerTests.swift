@@ -128,12 +128,23 @@ struct UserPlannerTests {
         #expect(try plan([user("a", password: "p")]).needsConsent)
     }
 
+    @Test mutating func `a replaced password of a super user needs consent`() throws {
+        cluster.security.superUsers = ["User:a", "User:deployer"]
+        cluster.client.password = .init(text: "current")
+        for name: Identifier in ["a", "deployer"] {
+            cluster.users[name] = .init(mechanisms: [.sha512])
+        }
+        #expect(try plan([user("a", password: "current")], reset: true).needsConsent)
+        #expect(try !plan([user("deployer", password: "current")], reset: true).needsConsent)
+    }
+
     @Test(arguments: [
         ("${PASSWORD}", true), ("${password:-}", true), ("prod-${ENV}", true), ("$PASSWORD", true),
         ("$(db.password)", true), ("{{ .Values.password | quote }}", true),
         ("${{ secrets.A }}", true),
         ("<path:secret/data/a#password>", true), ("%PASSWORD%", true),
-        ("ENC[AES256_GCM,data:a]", true),
+        ("ENC[AES256_GCM,data:a]", true), ("$PASSWORD\n", true), ("<password>\n", true),
+        ("{{ lookup('env', 'PASSWORD') }}", true), ("{{ vault['password'] }}", true),
         ("pa$$word", false), ("$ecret", false), ("a${7;}b", false), ("<", false), ("x{{y", false),
     ])
     func `a placeholder is recognized, but the signs of a random password are not`(
@@ -165,6 +176,23 @@ struct UserPlannerTests {
             AclBinding(.allow, "User:a", .createTokens, on: .user, "User:b")
         ]
         #expect(try plan([user("a")]).diagnostics.warningLines.joined().contains("CREATE_TOKENS"))
+    }
+
+    @Test mutating func `each source of rights besides a user's own ACLs is named`() throws {
+        func warnings(_ cluster: ObservedCluster) throws -> String {
+            let declared = Declarations(users: [user("a")])
+            let plan = ResourcePlanner.plan(declared, for: cluster, options: .init())
+            return plan.diagnostics.warningLines.joined()
+        }
+        #expect(try warnings(cluster) == "")
+        #expect(try warnings(.init(hasAuthorizer: false)).contains("has no authorizer"))
+        #expect(try warnings(.init(security: .init(superUsers: nil))).contains("does not reveal"))
+        let counterpart = ObservedCluster(security: .init(superUsers: ["User:CN=a"]))
+        #expect(try warnings(counterpart).contains("User CN=a is in super.users"))
+        cluster.undeclarableAcls["User:*"] = [
+            AclBinding(.allow, "User:*", .createTokens, on: .user, "User:admin")
+        ]
+        #expect(try warnings(cluster).contains("CREATE_TOKENS"))
     }
 
     @Test mutating func `a lockout of this client needs consent, whichever rule causes it`() throws

@@ -52,7 +52,7 @@ extension ClusterObserver {
         case .scram, .token, .external, nil:
             // Only the broker knows the principal of a certificate, a token or a Kerberos ticket. Kafka has no request
             // for it, but every CreateDelegationToken response names the requester. This request creates no token,
-            // because its renewer is invalid.
+            // because its renewer is invalid. Brokers name the requester even if tokens are disabled.
             var request = CreateDelegationTokenRequest()
             request.renewers = [.init(principalType: "None", principalName: "martlet-apply")]
             let response = try await admin.send(request).message

@@ -29,6 +29,10 @@ struct UserPlanner {
         if cluster.hasAuthorizer {
             planner.reportAccessBeyondAcls(of: declared.users)
             planner.assessEffects(managing: declared.topics.map(\.name))
+        } else if !declared.users.isEmpty {
+            planner.plan.diagnostics.warn(
+                "The cluster has no authorizer, so every user may do everything, whatever the files "
+                    + "say. To enforce ACLs, set authorizer.class.name on all nodes.", at: nil)
         }
         return planner.plan
     }
@@ -63,14 +67,15 @@ extension UserPlanner {
             obsolete = []
         }
         deleteCredentials(obsolete, of: user.name, timing: timing)
-        if let password, hasPassword {
-            plan.add(.setPassword(user: user.name, password), risks: lockouts, timing: timing)
-        } else if let password {
-            let isSuperUser = cluster.isSuperUser(StrimziNames.principal(of: user.name))
+        if let password {
+            var risks = hasPassword ? lockouts : []
+            let isCurrent = user.name == cluster.client.user && password == cluster.client.password
+            if !isCurrent, cluster.isSuperUser(StrimziNames.principal(of: user.name)) {
+                risks.append("the user is in super.users, so its login has every right")
+            }
             plan.add(
-                .setPassword(user: user.name, password),
-                risks: isSuperUser
-                    ? ["the user is in super.users, so its login has every right"] : [])
+                .setPassword(user: user.name, password), risks: risks,
+                timing: hasPassword ? timing : .normal)
         }
         let endsPassword = !obsolete.isEmpty || password != nil && hasPassword
         if endsPassword || !user.hasAuthentication {
@@ -109,8 +114,9 @@ extension UserPlanner {
         for mechanism in mechanisms {
             plan.diagnostics.warn(
                 "User \(user.name) can still log in with a \(mechanism.name) password that the "
-                    + "files do not declare. The password stays, because \(reason). To delete it, "
-                    + "use martlet configs --alter --delete-config \(mechanism.name).",
+                    + "files do not declare. The password stays, because \(reason). When no "
+                    + "client or node needs it, delete it with martlet configs --alter --user "
+                    + "\(user.name) --delete-config \(mechanism.name).",
                 at: user.location)
         }
     }
@@ -273,10 +279,18 @@ extension UserPlanner {
     /// ACLs.
     private mutating func reportAccessBeyondAcls(of users: [DeclaredUser]) {
         guard !users.isEmpty else { return }
-        for user in users where cluster.isSuperUser(StrimziNames.principal(of: user.name)) {
+        for user in users {
+            for name in [user.name, user.counterpart]
+            where cluster.isSuperUser(StrimziNames.principal(of: name)) {
+                plan.diagnostics.warn(
+                    "User \(name) is in super.users, so it may do everything, whatever the files say.",
+                    at: user.location)
+            }
+        }
+        if cluster.security.superUsers == nil {
             plan.diagnostics.warn(
-                "User \(user.name) is in super.users, so it may do everything, whatever the files say.",
-                at: user.location)
+                "The broker does not reveal super.users. A declared user that is listed there may do "
+                    + "everything, whatever the files say.", at: nil)
         }
         if cluster.security.mayAllowEveryone {
             let state =
@@ -288,6 +302,7 @@ extension UserPlanner {
                     + "have no ACL.", at: nil)
         }
         guard !users.contains(where: { $0.name == AclBinding.wildcard }) else { return }
+        reportUndeclarableAcls(of: AclBinding.wildcard, at: nil)
         for acl in observed(AclBinding.wildcard).acls
         where !plan.steps.contains(where: { $0.change == .deleteAcl(acl) }) {
             plan.diagnostics.warn(
