@@ -82,7 +82,12 @@ extension PartitionLog {
             try prepareCopiedGap(endingAt: endAfterGap, sourceRemovalEnd: sourceRemovalEnd)
         }
         let next = epochCache(afterAppending: headers, starts: epochStarts)
-        if let next { try saveEpochsBeforeAppend(next) }
+        if let next {
+            try saveEpochsBeforeAppend(next)
+        } else if endAfterGap != nil, !areEpochsSaved {
+            // The file may list a truncated epoch, which recovery would mistake for a compacted epoch start.
+            _ = try writeEpochs(isDurable: true)
+        }
         defer {
             if let next {
                 epochs = next

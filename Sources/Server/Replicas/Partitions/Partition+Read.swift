@@ -201,7 +201,8 @@ extension Partition {
         minOneBatch: Bool
     ) throws(LogError) -> LogSlice {
         let (offset, maxBytes) = (target.fetchOffset, min(limit, target.maxBytes))
-        guard settings.cleaning != nil, !isCopy(target, by: reader) else {
+        let mayBeCompacted = settings.cleaning != nil || log.cleanedUpTo > .zero
+        guard mayBeCompacted, !isCopy(target, by: reader) else {
             return try log.read(
                 from: offset, upTo: end, maxBytes: maxBytes, minOneBatch: minOneBatch)
         }

@@ -67,6 +67,19 @@ struct CompactedEpochTests {
         #expect(test.log.epochEntries.prefix(3).map(\.startOffset) == [0, 2, 4])
     }
 
+    @Test func `recovery does not restore a truncated epoch that lies in an offset gap`() throws {
+        var test = try TestLog()
+        try test.append([("a", "1")], epoch: 5)
+        try test.append([("a", "2")], epoch: 6)
+        try test.checkpoint()
+        try test.log.truncate(to: 1, now: 1000)
+        test.save()
+        let batch = RecordBatchBuilder.emptyBatch(at: 9, leaderEpoch: 7, timestamp: 1000)
+        _ = try test.log.append(replicated: batch, now: 1000)
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.epochEntries.map(\.epoch) == [5, 7])
+    }
+
     @Test func `an append ignores epoch starts that contradict its batches`() throws {
         let source = try compactedLog().log
         let copy = try TestLog()
