@@ -328,8 +328,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Starts a planned failover (`--switch`). If the source cluster does not permit making its topics read-only, the
-    /// switch instead waits for the producers to stop, and the command returns a warning.
+    /// Starts a switch. If the source cluster does not permit making its topics read-only, the switch instead waits for
+    /// the producers to stop, and the command returns a warning.
     private func startSwitch() throws(MirrorError) {
         let planner = try planner()
         let names = try planner.topics(selectedBy: command).filter { !$0.state.phase.isDetached }
@@ -357,8 +357,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Verifies the result of a planned failover (`--switch`). Rejects the command if a selected topic has not failed
-    /// over, or if the source cluster has accepted records for such a topic since the failover.
+    /// Verifies the result of a switch. Rejects the command if a selected topic has not failed over, or if the source
+    /// cluster has accepted records for such a topic since the switch.
     private func verifySwitch() throws(MirrorError) {
         let planner = try planner()
         let topics = try planner.topics(selectedBy: command)
@@ -378,8 +378,8 @@ final class MirrorCommand {
                 if let problem = found.error?.description ?? found.value?.problem {
                     return reject(Self.uncheckedSource(problem))
                 }
-                // Check whether producers have written to the source topics since the planned failover. That failover
-                // made the topics read-only, so only the topics that have become writable again need the check.
+                // Check whether producers have written to the source topics since the switch. The switch made the
+                // topics read-only, so only the topics that have become writable again need the check.
                 let readOnly = Set((found.value?.configs ?? [:]).filter(\.value.isFenced).keys)
                 let writable = topics.filter { !readOnly.contains($0.name) }
                 completeFences(of: readOnly.sorted(), with: client) { [self] in
@@ -390,8 +390,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Marks the planned failover (`--switch`) as completed in the configs of the source cluster's `topics`. If that
-    /// config change fails, this method only adds a warning, because the topics are already read-only.
+    /// Marks the switch as completed in the configs of the source cluster's `topics`. If that config change fails, this
+    /// method only adds a warning, because the topics are already read-only.
     private func completeFences(
         of topics: [Identifier], with client: SourceCluster, then: @escaping () -> Void
     ) {
@@ -415,7 +415,7 @@ final class MirrorCommand {
     private func compareEnds(
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
-        // Check that no client has written to the source since the failover.
+        // Check that no client has written to the source since the switch.
         let expected = Self.failoverEnds(of: topics, in: topology)
         client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
             [self] ends in

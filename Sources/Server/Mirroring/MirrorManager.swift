@@ -28,8 +28,7 @@ package protocol ClusterMirrorService: AnyObject {
     func close()
 }
 
-/// A factory that creates a `ClusterMirrorService` for each shard of a broker. That service is the part of cluster
-/// mirroring that connects to the source clusters.
+/// A factory that creates a `ClusterMirrorService` for each shard of a broker.
 public struct ClusterMirrorBackend: Sendable {
     let makeService: @Sendable (MirrorManager) -> any ClusterMirrorService
 
@@ -38,8 +37,7 @@ public struct ClusterMirrorBackend: Sendable {
     }
 }
 
-/// Applies the state of cluster mirrors to the replicas and group coordinators of one shard (decision 0380). A shard is
-/// the part of a broker that runs on one event loop.
+/// Applies the state of cluster mirrors to the replicas and group coordinators of one shard (decision 0380).
 ///
 /// While the cluster has mirrored topics, the manager periodically compares each topic's mirror state in the metadata
 /// with the local logs, and takes any step that is still missing. For example, it truncates a log for a failover. If a
@@ -57,8 +55,7 @@ package final class MirrorManager {
     package var backend: ClusterMirrorBackend?
     let offsetWriter: MirroredOffsetWriter
     let channels: BrokerChannels
-    /// The part of cluster mirroring that connects to the source clusters. It is created when a mirror or a command
-    /// first needs it.
+    /// The mirror service. It is created when a mirror or a command first needs it.
     private(set) var service: (any ClusterMirrorService)?
     private var nextPass: (time: Instant, timer: TimerID)?
 
@@ -86,9 +83,8 @@ package final class MirrorManager {
         }
     }
 
-    /// The topics that are in the middle of a planned failover (`--switch`) from this cluster to a mirror cluster.
-    /// These topics are read-only in this cluster. Only the broker's first shard returns the topics. The other shards
-    /// return an empty list.
+    /// The topics that are in the middle of a switch from this cluster to a mirror cluster. These topics are read-only
+    /// in this cluster. Only the broker's first shard returns the topics. The other shards return an empty list.
     package var fencedTopics: [Identifier] {
         guard context.index == 0, !context.isClosed else { return [] }
         let image = context.image

@@ -129,7 +129,7 @@ final class MirroredOffsetWriter {
                 // Do not overwrite the offset of a group that has members and has already consumed further in this
                 // cluster. Such a group's offset meets all of these conditions:
                 // - It is above the offset that was copied from the source cluster.
-                // - It is at or below the offset at which the failover truncates the log.
+                // - It is at or below the cut.
                 // - It is above `sharedEndOffset`, the offset at which the two clusters' logs diverged.
                 //
                 // The last condition matters if the topic was mirrored back to this cluster after an earlier failover.
@@ -160,9 +160,9 @@ final class MirroredOffsetWriter {
     ) {
         // Choose the commit timestamp for the lowered offsets. Normally `time` is nil, which selects the current time.
         //
-        // During a failback (mirroring the topic back to this cluster), use the failback's start time instead. A later
-        // step, `rewindDivergentOffsets`, may have to lower these offsets further. That step skips all offsets with a
-        // timestamp after the failback's start, so it would skip offsets stamped with the current time.
+        // During a failback, use the failback's start time instead. A later step, `rewindDivergentOffsets`, may have to
+        // lower these offsets further. That step skips all offsets with a timestamp after the failback's start, so it
+        // would skip offsets stamped with the current time.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -182,8 +182,7 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Rewinds the consumer groups that have consumed a partition only in this cluster, as part of a failback. A
-    /// failback mirrors a topic back to this cluster after the topic has failed over to the other cluster.
+    /// Rewinds the consumer groups that have consumed a partition only in this cluster, as part of a failback.
     ///
     /// An application may have started to consume here after the failover. The failback removes the records that this
     /// application has produced here. The application must therefore process all of its input again.

@@ -17,8 +17,7 @@ package struct PartitionCopy {
         package var openTransactions: [TransactionPart] = []
         package var maxProducerID = ProducerID.none
         /// True if the local log has offset gaps that may still need a `TombstoneCheck`. Compaction in the source
-        /// cluster causes such gaps. The check detects whether that compaction removed a tombstone before the mirror
-        /// had copied the tombstone.
+        /// cluster causes such gaps.
         package var hasUncheckedGaps = false
 
         package init() {}
@@ -45,9 +44,9 @@ package struct PartitionCopy {
     package struct GapRules {
         /// The topic's `delete.retention.ms`.
         package var tombstoneRetention: Duration
-        /// True during the initial copy of the topic. The initial copy lasts until the mirror has stored the first set
-        /// of offsets at which a failover could end the topic's logs. During the initial copy, the mirror is allowed to
-        /// skip records that the source cluster has already deleted.
+        /// True during the initial copy of the topic. The initial copy lasts until the mirror has stored the topic's
+        /// first cut. During the initial copy, the mirror is allowed to skip records that the source cluster has
+        /// already deleted.
         package var isInitialCopy: Bool
         /// True if the local log has no records. It then does not matter if the mirror misses a tombstone, because the
         /// tombstone could not delete any local record.
@@ -68,10 +67,10 @@ package struct PartitionCopy {
     }
 
     /// The maximum number of committed or aborted transactions that the mirror keeps in memory for one partition. The
-    /// mirror needs these transactions to compute offsets at which a failover splits no transaction.
+    /// mirror needs these transactions to compute a cut.
     ///
-    /// If the limit is exceeded, the mirror forgets all of these transactions. It must then start the computation
-    /// again, with newly read high watermarks.
+    /// If the limit is exceeded, the mirror forgets all of these transactions. It must then start again with a new
+    /// attempt.
     static let endedTransactionsMax = 20_000
     /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
     /// dropped.
@@ -122,8 +121,8 @@ package struct PartitionCopy {
     /// comparing records, and then calls `concludeCheck()`.
     ///
     /// A check is needed if a lagging mirror finds offset gaps in the source log. Compaction may then have removed a
-    /// tombstone before the mirror could copy it. Until the check passes, the mirror does not advance the offset up to
-    /// which a failover would keep this log's records.
+    /// tombstone before the mirror could copy it. Until the check passes, the mirror does not advance the partition's
+    /// cut.
     package var check: TombstoneCheck?
     /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
     /// source cluster's log start offset.
@@ -175,14 +174,12 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A counter with which the mirror detects that its saved high watermarks of the source partition are no longer
-    /// valid.
+    /// A counter with which the mirror detects that its readings of the source partition are no longer valid.
     ///
-    /// The mirror uses these high watermarks to compute where a failover would truncate the log. Some events, such as a
-    /// compaction of the source log, invalidate the saved values and increase this counter. The mirror then uses only
-    /// high watermarks that it has read after the increase.
+    /// Some events, such as a compaction of the source log, invalidate the readings and increase this counter. The
+    /// mirror then uses only the readings that it has taken after the increase.
     ///
-    /// The value is nil in these situations, in which no high watermark is usable:
+    /// The value is nil in these situations, in which no reading is usable:
     ///
     /// - The last copied batch has not been compared with the source log yet.
     /// - Copying has failed.
@@ -198,8 +195,8 @@ package struct PartitionCopy {
 
     /// Forgets the ended transactions whose commit or abort markers are below `offset`.
     ///
-    /// The mirror remembers the partition's transactions so that a failover does not truncate the log in the middle of
-    /// a transaction. The caller must ensure that the forgotten transactions are no longer needed for that purpose.
+    /// The mirror remembers the partition's transactions so that no cut splits a transaction. The caller must ensure
+    /// that the forgotten transactions are no longer needed for that purpose.
     package mutating func forgetTransactions(endingBelow offset: Offset) {
         endedTransactions.removeAll { $0.markerOffset ?? offset < offset }
     }
@@ -310,8 +307,7 @@ package struct PartitionCopy {
         collectEndedTransactions()
         tracker.confirmedEpoch = fetch.leaderEpoch
         // If compaction has removed records from the source log, increment `generationNumber`. The new number makes the
-        // mirror discard the high watermarks that it has read from the source so far. Otherwise, a failover could
-        // truncate the local log at an old high watermark and lose a key:
+        // mirror discard its readings so far. Otherwise, a cut at an old high watermark could lose a key:
         //
         // 1. A key has a record at offset 5, and the mirror reads the high watermark 10.
         // 2. The key gets a new record at offset 12. Compaction removes offset 5 before the mirror has copied it.

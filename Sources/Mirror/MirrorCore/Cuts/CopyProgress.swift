@@ -3,21 +3,19 @@ package import InternalRecords
 package import Model
 
 /// The progress of the mirror in copying one partition. The mirror's coordinator uses this progress to choose the
-/// partition's failover cut, which is the offset at which a failover would end the log.
+/// partition's cut.
 package struct CopyProgress {
     /// A partition counts as lagging if its copy is at least this far behind the source cluster.
     ///
-    /// The mirror's coordinator regularly chooses the offsets to which a failover would truncate the copies. Before it
-    /// chooses, it waits briefly for the copies to catch up. It does not wait for a lagging partition, because that
-    /// would delay the choice for all other partitions.
+    /// Before the mirror's coordinator chooses a cut, it waits briefly for the copies to catch up. It does not wait for
+    /// a lagging partition, because that would delay the cut of all other partitions.
     package static let lagMax = Duration.seconds(2)
 
-    /// A version number for the high watermarks that the mirror has read from the source partition. The number
-    /// increases whenever the previously read high watermarks become unusable, for example after a compaction of the
-    /// source log.
+    /// A version number for the readings of the source partition. The number increases whenever the earlier readings
+    /// become unusable, for example after a compaction of the source log.
     ///
-    /// The value is nil while the mirror cannot use any high watermark of the partition, for example because copying
-    /// has failed (see `PartitionCopy.generation`).
+    /// The value is nil while the mirror cannot use any reading of the partition, for example because copying has
+    /// failed (see `PartitionCopy.generation`).
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.

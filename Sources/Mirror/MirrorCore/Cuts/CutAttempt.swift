@@ -1,15 +1,14 @@
 package import BackupCore
 package import Model
 
-/// One attempt to find a *cut*: a set of end offsets, one for each partition, at which a failover splits no
-/// transaction. An attempt has three steps:
+/// One attempt to find a cut. An attempt has three steps:
 ///
 /// 1. Store the source's group offsets and log start offsets, and the mirror's position in each partition.
-/// 2. Read the source's high watermarks several times, and store the result of each read.
+/// 2. Read the source's high watermarks several times. Each result is a *reading*.
 /// 3. Wait until the mirror has copied the records up to the stored high watermarks, and then compute the cut.
 package struct CutAttempt {
-    /// The source cluster's consumer group offsets. Each time the mirror takes a snapshot of the source's offsets, it
-    /// reads the group offsets first and the high watermarks afterwards.
+    /// The source cluster's consumer group offsets. An attempt reads the group offsets before it takes its first
+    /// reading.
     package enum GroupOffsets {
         /// The group offsets that were read from each partition of `__consumer_offsets`. `isComplete` is false if the
         /// mirror has not caught up with one of these partitions yet, or if the fetches from a partition keep failing.
@@ -23,46 +22,42 @@ package struct CutAttempt {
         /// The producers that had no commit or abort marker waiting to be written, according to the source cluster's
         /// transaction coordinators (see `ConsistentCut`).
         ///
-        /// The mirror must request this set between two reads of the high watermarks: after the previous read has
-        /// finished, and before the read for `highWatermarks` starts.
+        /// The mirror must request this set between two readings: after the previous reading has finished, and before
+        /// this reading starts.
         let producersWithoutPendingMarkers: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
 
-    /// The time at which the mirror created this `CutAttempt`. All high watermarks in `readings` were read from the
-    /// source cluster after this time.
+    /// The time at which the attempt began. All `readings` were taken after this time.
     let time: Timestamp
-    /// All partitions that the source cluster had while the mirror was reading the high watermarks for this
-    /// `CutAttempt`. The set includes the partitions that the mirror could not read.
+    /// All partitions that the source cluster had during the readings. The set includes the partitions that the mirror
+    /// could not read.
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The mirroring progress of each partition at the start of this `CutAttempt`.
+    /// The mirroring progress of each partition at the start of this attempt.
     ///
     /// - `position` is the offset up to which the mirror had copied the partition.
     /// - `generation` is the counter `PartitionCopy.generation`. If that counter changes later, for example after a
     ///   compaction of the source log, the partition's high watermarks in `readings` are invalid.
     ///
-    /// A partition needs an entry here. Otherwise, this `CutAttempt` cannot compute where a failover would end the
-    /// partition's log.
+    /// A partition needs an entry here. Otherwise, this attempt cannot yield a cut for the partition.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var readings: [HighWatermarkReading] = []
-    /// The sequence number that `CutHistory` has assigned to this `CutAttempt`. A newer `CutAttempt` has a higher
-    /// number.
+    /// The sequence number that `CutHistory` has assigned to this attempt. A newer attempt has a higher number.
     var number = 0
-    /// True if the result of this `CutAttempt` relies on an assumed minimum network delay to the source cluster.
+    /// True if the result of this attempt relies on an assumed minimum network delay to the source cluster.
     ///
-    /// A `CutAttempt` computes where a failover would truncate the mirrored logs. It uses several requests for the
-    /// source cluster's high watermarks, and needs the order in which the brokers executed them. If the requests
-    /// overlap in time, the mirror infers that order from the send and receive times. The inference assumes that no
-    /// round trip is much faster than the recently measured round trips (see `PipelinedReadings`).
+    /// An attempt needs the order in which the brokers executed its readings. If the readings overlap in time, the
+    /// mirror infers that order from the send and receive times. The inference assumes that no round trip is much
+    /// faster than the recently measured round trips (see `PipelinedReadings`).
     package var assumesLinkDelay = false
-    /// The source cluster's high watermarks from just before the last metadata check. In that check, the mirror
-    /// verifies that all source brokers report the same partitions and leaders.
+    /// The source cluster's high watermarks from just before the last confirmation of the topology (see
+    /// `TopologyCache`).
     ///
-    /// The mirror must repeat the check if a transaction may have been open since then. To detect new writes, the
-    /// mirror compares these high watermarks with the current high watermarks. The value is nil if this `CutAttempt`
-    /// does not rely on an earlier check.
+    /// The mirror must repeat the confirmation if a transaction may have been open since then. To detect new writes,
+    /// the mirror compares these high watermarks with the current high watermarks. The value is nil if this attempt
+    /// does not rely on an earlier confirmation.
     package var confirmedHighWatermarks: [TopicPartition: Offset]?
 
     package init(
@@ -84,13 +79,11 @@ package struct CutAttempt {
     package var partitions: [TopicPartition] { copies.keys.sorted() }
     package var readingCount: Int { readings.count }
 
-    /// Records the result of one poll of the source cluster's high watermarks. The mirror uses these results to compute
-    /// where a failover would truncate each log. A partition is excluded from the computation if its high watermark is
-    /// missing or has decreased.
+    /// Records one reading. A partition is excluded from the attempt if its high watermark is missing or has decreased.
     ///
     /// - Parameter producersWithoutPendingMarkers: The producers whose commit and abort markers have all been written,
     ///   according to the source's transaction coordinators. The caller must have obtained this set after the previous
-    ///   poll and before this poll.
+    ///   reading and before this reading.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], producersWithoutPendingMarkers: Set<ProducerID>
     ) {
@@ -104,14 +97,13 @@ package struct CutAttempt {
                 highWatermarks: highWatermarks))
     }
 
-    /// Returns true if the mirror must verify its cached list of the source cluster's partitions and leaders. With an
-    /// outdated list, the mirror could miss a transaction's writes to a new partition.
+    /// Returns true if the mirror must confirm the cached topology. With an outdated topology, the mirror could miss a
+    /// transaction's writes to a new partition.
     ///
-    /// To verify the list, the mirror queries all source brokers after it has read their high watermarks. This is
-    /// needed in each of these cases:
+    /// A confirmation must follow the readings in each of these cases:
     ///
-    /// - The list has never been verified, or the last verification is no longer valid.
-    /// - A transaction may have been open at some time since the last verification.
+    /// - The topology has never been confirmed, or the last confirmation is no longer valid.
+    /// - A transaction may have been open at some time since the last confirmation.
     /// - The mirror lags behind in a partition. The records that are not copied yet may belong to a transaction.
     package func needsConfirmation(progress: [TopicPartition: CopyProgress]) -> Bool {
         confirmedHighWatermarks == nil
@@ -121,12 +113,11 @@ package struct CutAttempt {
             }
     }
 
-    /// Returns true if `partition` may have had an open transaction since the last metadata check. In that check, the
-    /// mirror compares its cached partitions and leaders with the metadata of the source brokers.
+    /// Returns true if `partition` may have had an open transaction since the last confirmation of the topology.
     ///
-    /// If the result is true, the mirror must repeat the check. The transaction may also have written to a second
-    /// partition that is new or has a new leader. With outdated metadata, the mirror could miss the transaction's
-    /// writes to that second partition.
+    /// If the result is true, the mirror must repeat the confirmation. The transaction may also have written to a
+    /// second partition that is new or has a new leader. With outdated metadata, the mirror could miss the
+    /// transaction's writes to that second partition.
     private func hasUnconfirmedTransactions(in partition: TopicPartition, _ copy: CopyProgress)
         -> Bool
     {
@@ -157,21 +148,21 @@ package struct CutAttempt {
     }
 
     /// Whether the mirror has copied a partition up to the source cluster's high watermark. The mirror must reach that
-    /// high watermark before it can choose the offset at which a failover would truncate the partition's log.
+    /// high watermark before it can choose the partition's cut.
     enum Status {
         /// The mirror has caught up. The destination cluster has copied and committed all records below the most
         /// recently read high watermark of the source partition.
         case reached
         case behind
-        /// This `CutAttempt` has no usable high watermark for the source partition. It therefore cannot choose the
-        /// offset at which a failover would truncate the local log. Typical reasons are:
+        /// This attempt has no usable reading of the source partition, so it cannot yield a cut for the partition.
+        /// Typical reasons are:
         ///
         /// - The mirror could not read the source partition.
-        /// - When the `CutAttempt` began, the mirror had not yet compared the local log with the source's log.
+        /// - When the attempt began, the mirror had not yet compared the local log with the source's log.
         /// - The mirror has since found a gap in the source partition's offsets.
         /// - The local partition's leader has changed.
-        /// - The mirror could miss part of a transaction, because its list of source partitions and leaders may be
-        ///   outdated (see `hasUnconfirmedTransactions`).
+        /// - The mirror could miss part of a transaction, because its topology may be outdated (see
+        ///   `hasUnconfirmedTransactions`).
         case invalid
     }
 
@@ -183,8 +174,8 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if the mirror is still copying `partition` up to its target offset. The target is the last source
-    /// high watermark that this `CutAttempt` has read.
+    /// Returns true if the mirror is still copying `partition` up to its target offset. The target is the high
+    /// watermark in this attempt's last reading.
     ///
     /// Returns false if the target has become invalid, for example because the source has compacted the log. Such an
     /// event changes the counter `copy.generation`. The counter is also briefly nil after each reconnection, but the

@@ -3,23 +3,20 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// A set of partitions whose failover offsets must be computed together, because a transaction can span these
-/// partitions (decision 0501). A partition's failover offset is the offset at which a failover would end its log.
+/// A *cut group*: a set of partitions whose cut must be computed together, because a transaction can span these
+/// partitions (decision 0501).
 ///
-/// Two topics are in the same `CutGroup` if one transactional producer has used both topics. A producer uses a topic by
+/// Two topics are in the same cut group if one transactional producer has used both topics. A producer uses a topic by
 /// writing to it or by committing consumer offsets for it. If no transactional producer has used a topic, each of its
-/// partitions is a separate `CutGroup`.
+/// partitions is a separate cut group.
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The only partition in this `CutGroup`, or nil if the `CutGroup` contains all partitions of `topics`. If no
-    /// transactional producer uses a topic, each partition of that topic gets its own `CutGroup`.
+    /// The only partition in this cut group, or nil if the group contains all partitions of `topics`.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 
-    /// Divides the partitions of `topics` into groups, so that no transaction spans two groups. The mirror computes the
-    /// failover offsets of a group's partitions together. A failover offset is the offset at which a failover would end
-    /// a log.
+    /// Divides the partitions of `topics` into cut groups, so that no transaction spans two groups.
     ///
     /// - Parameter topicsByProducer: For each transactional producer, the topics to which the producer has written or
     ///   for which it has committed consumer group offsets.
@@ -54,8 +51,7 @@ struct CutGroup {
         return groups
     }
 
-    /// Returns the partitions of `topic` that belong to this `CutGroup`. For each partition, the result includes the
-    /// offset at which a failover would currently truncate the log.
+    /// Returns the partitions of `topic` that belong to this cut group, each with the end offset of its stored cut.
     func partitions(of topic: MirroredTopic) -> [Member] {
         (partition.map { [$0] } ?? topic.partitionNames).map {
             Member(
@@ -67,7 +63,7 @@ struct CutGroup {
     struct Member {
         let name: TopicPartition
         let key: PartitionKey
-        /// The offset at which a failover would end the partition's log, as currently stored in the cluster metadata.
+        /// The end offset of the partition's cut, as currently stored in the cluster metadata.
         let storedEnd: Offset
     }
 }
@@ -76,9 +72,8 @@ extension MirroredTopicState {
     /// True while the mirror is copying the topic's existing records for the first time. Until that copy is complete, a
     /// failover cannot bring the topic to a consistent state.
     ///
-    /// A newly created source topic needs no such copy. A failover reproduces the source cluster as it was at a recent
-    /// point in time. If the topic did not exist yet at that time, an empty copy is already consistent, and the value
-    /// is false.
+    /// A newly created source topic needs no such copy. If the topic did not exist yet at the time of the cut, an empty
+    /// copy is already consistent, and the value is false.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

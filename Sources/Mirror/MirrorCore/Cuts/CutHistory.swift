@@ -3,29 +3,23 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// A history of the source cluster's high watermarks (decision 0501).
+/// The recent attempts of a mirror, from which `CutSelection` computes the cuts (decision 0501).
 ///
-/// A failover truncates each mirrored log to a *failover offset*, which is chosen so that no transaction is split. The
-/// mirror computes these offsets from this history (see `CutSelection`), and stores them in the cluster metadata.
+/// The mirror periodically appends an attempt. The history keeps the attempt until the mirror has copied the records
+/// below its readings.
 ///
-/// The mirror periodically appends a snapshot of the high watermarks (`CutAttempt`). The history keeps a snapshot until
-/// the mirror has copied the records below these high watermarks.
-///
-/// The history exists only in memory, so it starts empty when another broker begins to coordinate the mirror. The
-/// failover offsets in the cluster metadata remain valid.
+/// The history exists only in memory, so it starts empty when another broker begins to coordinate the mirror. The cuts
+/// in the cluster metadata remain valid.
 package struct CutHistory {
-    /// Information about the latest computation of a partition's failover offset. A failover truncates the mirror's
-    /// copy of the partition to that offset.
+    /// Information about a partition's latest cut.
     struct Completion {
-        /// The number of the high watermark snapshot that the mirror last used for this partition.
+        /// The number of the attempt that the mirror last used for this partition.
         ///
-        /// The mirror regularly takes a numbered snapshot of the source cluster's high watermarks (`CutAttempt`). From
-        /// a snapshot, it computes the offset at which a failover would truncate the log. The next computation must use
-        /// a newer snapshot. An older snapshot could move that offset backward, and a failover would then lose more
-        /// transactions.
+        /// The next cut must use a newer attempt. An older attempt could move the cut backward, and a failover would
+        /// then lose more transactions.
         let number: Int
-        /// The time up to which a failover would preserve the source partition's data, or nil if that time is unknown.
-        /// A failover may lose records that were written to the source cluster after this time.
+        /// The time of the cut, or nil if that time is unknown. A failover may lose records that were written to the
+        /// source cluster after this time.
         let time: Timestamp?
     }
 
@@ -33,31 +27,26 @@ package struct CutHistory {
     /// these requests for partitions that it has not copied completely.
     struct Description {
         var producers: Set<ProducerID>?
-        /// The sequence number of the mirror's latest high watermark snapshot (`CutAttempt.number`) at the time when
-        /// `producers` was received. The number shows which snapshots are older than `producers`.
+        /// The number of the latest attempt at the time when `producers` was received. The number shows which attempts
+        /// are older than `producers`.
         var attemptNumber = 0
         /// The time of the first failed request since the last successful request.
         var failingSince: Instant?
     }
 
-    /// The maximum number of snapshots (`CutAttempt`) that the mirror tries in one search.
+    /// The maximum number of attempts that the mirror tries in one search for a cut.
     ///
-    /// The mirror searches for offsets at which a failover can truncate the logs without splitting a transaction. Each
-    /// try starts from a snapshot of the source cluster's high watermarks. The mirror tries the newest snapshot first,
-    /// and stops at the first success.
+    /// The mirror tries the newest attempt first, and stops at the first success.
     static let startsMax = 6
-    /// Limits on the stored snapshots of the source cluster's offsets (`CutAttempt`). `attemptsMax` is the maximum
-    /// number of snapshots. `entriesMax` is the maximum number of partition entries and consumer group offsets in all
-    /// snapshots together.
+    /// Limits on the stored attempts. `attemptsMax` is the maximum number of attempts. `entriesMax` is the maximum
+    /// number of partition entries and consumer group offsets in all attempts together.
     ///
-    /// If a limit is exceeded, the history removes the snapshot whose two neighbors are closest in time. The newest
-    /// snapshots are never removed (see `startsMax`).
+    /// If a limit is exceeded, the history removes the attempt whose two neighbors are closest in time. The newest
+    /// attempts are never removed (see `startsMax`).
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
-    /// The stored snapshots of the source cluster's high watermarks and group offsets, oldest first. From such a
-    /// snapshot, the mirror tries to compute the offsets at which a failover can end the logs without splitting a
-    /// transaction.
+    /// The stored attempts, oldest first.
     private(set) var attempts: [CutAttempt] = []
     private(set) var completions: [PartitionKey: Completion] = [:]
     private(set) var descriptions: [TopicPartition: Description] = [:]
@@ -70,9 +59,8 @@ package struct CutHistory {
     /// needed.
     ///
     /// To keep transactions whole, the mirror must determine the order in which the source brokers executed its
-    /// requests. For concurrent requests, the mirror assumes that the network delays to all brokers are nearly equal
-    /// (see `PipelinedReadings`). The warning applies if any high watermarks in this history were read under that
-    /// assumption.
+    /// readings. For concurrent readings, the mirror assumes that the network delays to all brokers are nearly equal
+    /// (see `PipelinedReadings`). The warning applies if any attempt in this history was made under that assumption.
     package var linkDelayWarning: String? {
         guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
         return
@@ -80,11 +68,9 @@ package struct CutHistory {
             + "brokers differ by at most 10 ms."
     }
 
-    /// Adds a snapshot of the source cluster's high watermarks to the history, and drops the old snapshots that are no
-    /// longer needed. The mirror uses these snapshots to compute the offsets at which a failover would truncate the
-    /// logs.
+    /// Adds an attempt to the history, and drops the old attempts that are no longer needed.
     ///
-    /// - Parameter attempt: The new snapshot. All requests for its high watermarks must have completed.
+    /// - Parameter attempt: The new attempt. All of its readings must have completed.
     /// - Parameter topics: The topics that are being copied.
     package mutating func append(
         _ attempt: CutAttempt, topics: [MirroredTopic], progress: [TopicPartition: CopyProgress]
@@ -103,11 +89,9 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // `attempts` holds too many snapshots of the source cluster's high watermarks. Remove one snapshot, chosen
-            // so that the removal leaves the smallest time gap.
+            // The history is too large. Remove one attempt, chosen so that the removal leaves the smallest time gap.
             //
-            // Always keep the newest `startsMax` snapshots. The mirror may need several consecutive snapshots to
-            // compute where a failover can truncate the logs without splitting a transaction.
+            // Always keep the newest `startsMax` attempts, because one cut may need several consecutive attempts.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -117,8 +101,8 @@ package struct CutHistory {
 
     /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions.
     ///
-    /// This method assumes that `producers` is more recent than the stored high watermarks of the source cluster. The
-    /// caller must therefore store the high watermarks with `append` before it sends the DescribeProducers requests.
+    /// This method assumes that `producers` is more recent than the stored attempts. The caller must therefore store an
+    /// attempt with `append` before it sends the DescribeProducers requests.
     ///
     /// - Parameter requested: The partitions in the requests. If a requested partition is missing from `producers`, the
     ///   request for that partition has failed.
@@ -137,11 +121,9 @@ package struct CutHistory {
         }
     }
 
-    /// Records that `cut` is now stored in the cluster metadata. `cut` holds the offsets at which a failover would
-    /// truncate the mirrored logs.
+    /// Records that `cut` is now stored in the cluster metadata.
     ///
-    /// The mirror computed these offsets from a snapshot of the source cluster's high watermarks. This method records
-    /// which snapshot was used, because later computations must never go back to an older snapshot.
+    /// This method records which attempt yielded the cut, because later cuts must never go back to an older attempt.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
         // Discard the DescribeProducers results for the partitions in `cut.dataEnds`. The mirror needs such a result
@@ -151,8 +133,7 @@ package struct CutHistory {
 
     /// Records that `topics` have received no new records in the source cluster up to `time`.
     ///
-    /// The mirror has computed earlier where a failover would truncate the logs of these topics. That result is still
-    /// current, so this method only advances its timestamp to `time`.
+    /// The cut of these topics is still current, so this method only advances its time to `time`.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {
@@ -161,12 +142,10 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the request to store `cut` in the cluster metadata has failed. `cut` contains the failover offsets,
-    /// at which a failover would truncate the logs.
+    /// Records that the request to store `cut` in the cluster metadata has failed.
     ///
-    /// Failover offsets must never decrease, and the controller may have stored `cut` despite the error. To be safe,
-    /// the mirror computes the next failover offsets only from a newer snapshot of the source cluster's high
-    /// watermarks.
+    /// A cut must never move backward, and the controller may have stored `cut` despite the error. To be safe, the
+    /// mirror computes the next cut only from a newer attempt.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
@@ -175,9 +154,8 @@ package struct CutHistory {
 
     /// Returns the lowest offset of a `__consumer_offsets` partition that the mirror still needs.
     ///
-    /// The mirror keeps snapshots of the consumer group offsets. Each snapshot reflects the partition's log up to some
-    /// offset. To bring a snapshot up to date, the mirror applies the transactions that ended after that offset. These
-    /// transactions must therefore stay in memory.
+    /// An attempt can have an `OffsetsSnapshot` of the partition. To bring a snapshot up to date, the mirror applies
+    /// the transactions that ended after the snapshot's position. These transactions must therefore stay in memory.
     ///
     /// - Parameter partition: A partition of the source cluster.
     /// - Returns: The offset at which the oldest snapshot ends, or nil if `partition` has no snapshot.

@@ -3,28 +3,23 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// Computes the offsets at which a failover would truncate the mirrored logs (decision 0501).
+/// The selection of a mirror's next cut from the attempts in a `CutHistory` (decision 0501).
 ///
-/// The mirror regularly takes a snapshot of the source cluster's high watermarks (`CutAttempt`). A snapshot becomes
-/// usable once the mirror has copied all records below these high watermarks. This type computes the offsets from the
-/// newest usable snapshot.
-///
-/// The computation runs separately for each group of partitions that share transactions (`CutGroup`).
+/// An attempt becomes usable once the mirror has copied all records below its readings. For each cut group, this type
+/// computes the cut from the newest usable attempt.
 package struct CutSelection {
-    /// The reason why the mirror cannot advance the failover offsets of a set of partitions (`CutGroup`). A failover
-    /// offset is the offset at which a failover would truncate a partition's log.
+    /// The reason why the cut of a cut group cannot advance.
     package enum Obstacle: Equatable {
         /// The mirror is lagging in this partition. The mirror has read the source cluster's high watermark, but some
         /// records below that offset are not yet committed in the destination cluster.
         case behind(TopicPartition)
-        /// The mirror's latest attempt to read this partition's high watermark from the source cluster gave no usable
-        /// result. For example, the source partition was unreadable. `CutAttempt.Status.invalid` lists all causes.
+        /// The latest attempt has no usable reading of this partition. For example, the source partition was
+        /// unreadable. `CutAttempt.Status.invalid` lists all causes.
         case invalid(TopicPartition)
-        /// The partition's high watermark in the source cluster is too low. The mirror has already stored the offset at
-        /// which a failover would truncate the log, and the high watermark is below that offset.
+        /// The partition's high watermark in the source cluster is below the stored cut.
         case belowStoredCut(TopicPartition)
-        /// The mirror cannot determine yet whether a failover should keep or discard the given producer's transaction.
-        /// To decide, the mirror needs newer high watermarks from the source cluster.
+        /// The mirror cannot determine yet whether the cut should include the given producer's transaction. To decide,
+        /// the mirror needs newer readings.
         case undecided(TopicPartition, ProducerID)
         /// The mirror has no list of this partition's transactional producers. Any transaction in another partition
         /// might therefore also have records in this partition.
@@ -32,26 +27,20 @@ package struct CutSelection {
         /// The mirror is not copying this topic, for example because of an error. This case is not used for paused
         /// topics.
         ///
-        /// A transaction may have written to both this topic and other topics. A failover would split that transaction
-        /// if it kept only the records in the other topics. To prevent this, the mirror stops advancing the offsets up
-        /// to which a failover would keep the other topics' records.
+        /// The cut of the topic's group cannot advance, because a transaction may span this topic and the others.
         case notCopied(MirroredTopic)
     }
 
     /// How long the mirror waits for a source partition whose DescribeProducers requests keep failing.
     ///
-    /// The mirror regularly advances each topic's *failover offsets*, up to which a failover would keep the records.
-    /// These offsets must not split a transaction, and the failing partition could be part of any transaction.
+    /// A cut must not split a transaction, and the failing partition could be part of any transaction.
     ///
-    /// - During the wait, the mirror freezes the failover offsets of all topics that have transactions.
-    /// - After the wait, the mirror freezes only the topics to which the partition's known producers write. See
-    ///   `findUnknownProducers` for two exceptions.
+    /// - During the wait, the mirror freezes the cuts of all topics that have transactions.
+    /// - After the wait, the mirror freezes only the cuts of the topics to which the partition's known producers write.
+    ///   See `findUnknownProducers` for two exceptions.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
-    /// The problems that have kept the mirror from advancing the offsets at which a failover would truncate the logs.
-    ///
-    /// The mirror computes these offsets separately for each group of partitions (`CutGroup`). Each failed computation
-    /// adds one entry to this list.
+    /// The obstacles of this selection, one for each cut group whose cut could not advance.
     package private(set) var obstacles: [Obstacle] = []
     /// True if a partition has not been copied up to the newest high watermark of the source yet, but has little lag
     /// and is likely to get there soon.
@@ -66,22 +55,19 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The results for each snapshot of the source cluster's high watermarks. The key is the snapshot's index in
-    /// `history.attempts`.
+    /// The results for each attempt that has yielded a cut. The key is the attempt's index in `history.attempts`.
     ///
-    /// From a snapshot, the mirror computes the offsets to which a failover would truncate the logs. Each result has
-    /// two fields:
+    /// Each result has two fields:
     ///
-    /// - `partitions` lists the partitions for which the snapshot has yielded a new offset.
-    /// - `offsetTransactions` lists the transactions in `__consumer_offsets` that a failover would keep.
+    /// - `partitions` lists the partitions for which the attempt has yielded a new cut.
+    /// - `offsetTransactions` lists the transactions in `__consumer_offsets` that the cut includes.
     private var completed:
         [Int: (
             partitions: Set<TopicPartition>, offsetTransactions: [TopicPartition: [TransactionPart]]
         )] =
             [:]
 
-    /// Computes the offsets at which a failover would truncate the mirrored logs. The offsets are as high as possible
-    /// without splitting a transaction. The computation uses the source cluster's high watermarks from `history`.
+    /// Selects the newest cut that the attempts in `history` permit.
     ///
     /// - Parameters:
     ///   - topics: The mirror's topics that have not failed over, sorted by name.
@@ -105,8 +91,7 @@ package struct CutSelection {
         }
     }
 
-    /// Returns the result of this selection. For each selected partition, the result has the new offset at which a
-    /// failover would truncate the mirrored log. It also has the offsets that the source cluster's consumer groups have
+    /// Returns the new cut of the selected partitions, with the offsets that the source cluster's consumer groups have
     /// committed for these partitions.
     package func makeCut() -> MirrorCut {
         var cut = found
@@ -190,8 +175,7 @@ package struct CutSelection {
 
     // MARK: Groups
 
-    /// Tries to advance the offsets at which a failover would end the logs of the topics in `group`. Returns nil on
-    /// success, or the reason why the offsets cannot advance.
+    /// Tries to advance the cut of `group`. Returns nil on success, or the obstacle.
     private mutating func advance(_ group: CutGroup) -> Obstacle? {
         let copying = group.topics.filter(\.state.phase.isCopying)
         guard !copying.isEmpty else { return nil }
@@ -215,30 +199,26 @@ package struct CutSelection {
         return complete(established, of: group)
     }
 
-    /// Computes new failover offsets for the `included` topics, and stores them in `found`. Failover offsets are the
-    /// newest offsets at which a failover could end the logs without splitting a transaction. They are computed from
-    /// the source cluster's recent high watermarks (`history.attempts`).
+    /// Computes a new cut of the `included` topics from `history.attempts`, and stores the cut in `found`.
     ///
-    /// - Parameter group: A set of topics that one transaction can span. It contains all `included` topics.
-    /// - Returns: Nil on success, or the reason why no new offsets could be computed.
+    /// - Parameter group: The cut group that contains all `included` topics.
+    /// - Returns: Nil on success, or the obstacle.
     private mutating func complete(_ included: [MirroredTopic], of group: CutGroup) -> Obstacle? {
         let members = included.flatMap(group.partitions)
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // Search for offsets at which a failover can truncate the logs. The candidates are in `history.attempts`, which
-        // holds snapshots of the source cluster's high watermarks. Try the snapshots from newest to oldest. Skip a
-        // snapshot if the mirror has not copied the partitions up to its high watermarks.
+        // Try the attempts from newest to oldest. Skip an attempt if the mirror has not copied the partitions up to its
+        // readings.
         //
-        // To decide which transactions to keep, `addCut` needs both the candidate snapshot and the newer snapshots that
-        // follow it. `window` holds this range of snapshots. The range ends before any snapshot that was skipped or
+        // To decide which transactions to include, `addCut` needs both the candidate attempt and the newer attempts
+        // that follow it. `window` holds this range of attempts. The range ends before any attempt that was skipped or
         // that has different partitions.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
             guard attempt.number > last, startCount < CutHistory.startsMax else { break }
-            // `attempt` is a snapshot of the source cluster's high watermarks. Ignore the partitions that did not exist
-            // yet when the snapshot was taken.
+            // Ignore the partitions that did not exist yet at the time of the attempt.
             let existing = members.filter { attempt.sourcePartitions.contains($0.name) }
             let partitions =
                 existing.map(\.name) + offsetsPartitions.filter(attempt.sourcePartitions.contains)
@@ -254,9 +234,8 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // This snapshot of the high watermarks yields no offsets at which a failover could safely truncate the
-                // logs. Try the next older snapshot. Remember the reason for the first such failure, in order to return
-                // it if all snapshots fail.
+                // This attempt yields no cut, so try the next older attempt. Remember the first such obstacle, in order
+                // to return it if all attempts fail.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -273,11 +252,10 @@ package struct CutSelection {
         return obstacle
     }
 
-    /// Returns a warning if a failover might split a transaction, or nil otherwise. This risk exists if the mirror
-    /// could not determine the transactional producers of some source partition.
+    /// Returns a warning if the cut might split a transaction, or nil otherwise. This risk exists if the mirror could
+    /// not determine the transactional producers of some source partition.
     ///
-    /// - Parameter indexes: Selects snapshots of the source cluster's high watermarks from `history.attempts`. Pass the
-    ///   snapshots that were used to compute where a failover would truncate the logs.
+    /// - Parameter indexes: The range of `history.attempts` from which the cut was computed.
     private func uncertainty(ofCutAt indexes: Range<Int>) -> String? {
         let last = history.attempts[indexes.upperBound - 1]
         let unread = partitionsToDescribe.first {
@@ -309,21 +287,16 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // Reject `attempt` if it began with a high watermark below `storedEnd`, the offset at which a failover would
-        // currently truncate the partition's log.
-        //
-        // To use such an old high watermark, the mirror would need information about the transactions below
-        // `storedEnd`. The mirror has already discarded that information.
+        // Reject `attempt` if its first reading is below the stored cut. To use such an old reading, the mirror would
+        // need the transactions below `storedEnd`, which it has already forgotten.
         return members.first { attempt.readings[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
 
-    /// Computes, for each of `partitions`, the offset at which a failover would truncate the log. Adds these offsets to
-    /// this selection.
+    /// Computes the cut of `partitions`, and adds the cut to this selection.
     ///
-    /// - Parameter indexes: A range of indexes into `history.attempts`, which holds snapshots of the source cluster's
-    ///   high watermarks. The computation uses the snapshots in this range.
-    /// - Returns: Nil on success, or the reason why the offsets cannot be computed.
+    /// - Parameter indexes: The range of `history.attempts` whose readings the computation uses.
+    /// - Returns: Nil on success, or the obstacle.
     private mutating func addCut(
         of partitions: [TopicPartition], attempts indexes: Range<Int>, producers: Set<ProducerID>
     ) -> Obstacle? {
@@ -340,9 +313,8 @@ package struct CutSelection {
                 return .invalid(partition)
             }
         }
-        // Collect each partition's transactions, in order to find offsets at which a failover can truncate the logs
-        // without splitting a transaction. The search covers only the offsets from `start` to `end`. Omit the
-        // transactions that lie completely before or after that range, because the truncation cannot split them.
+        // Collect each partition's transactions. The search for the cut covers only the offsets from `start` to `end`.
+        // Omit the transactions that lie completely before or after that range, because the cut cannot split them.
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position

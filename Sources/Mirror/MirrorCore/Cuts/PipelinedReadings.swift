@@ -3,9 +3,9 @@ package import Model
 /// Determines the order in which the source cluster executed a mirror's pipelined queries (decision 0503). A query
 /// reads either the high watermarks or the producers' transaction states.
 ///
-/// The mirror uses the responses to find offsets at which a failover would split no transaction. With version 1 of
-/// Kafka's transaction protocol, this search must read the high watermarks more often than a producer commits. The
-/// mirror therefore sends queries at a fixed interval (`spacing`), without waiting for the responses.
+/// With version 1 of Kafka's transaction protocol, the search for a cut must read the high watermarks more often than a
+/// producer commits. The mirror therefore sends queries at a fixed interval (`spacing`), without waiting for the
+/// responses.
 ///
 /// The source cluster can execute these queries out of order, so this type infers the order from the send and receive
 /// times. It assumes that every round trip takes at least the shortest recent round-trip time minus `margin`. A
@@ -38,14 +38,14 @@ package struct PipelinedReadings {
         let received: Instant
     }
 
-    /// The number of pipelined queries that the mirror sends to the source cluster each time it computes where a
-    /// failover would truncate the logs. The queries alternate between reading the high watermarks and reading the
-    /// producers' transaction states. The first query and the last query both read the high watermarks.
+    /// The number of pipelined queries that the mirror sends to the source cluster in each attempt. The queries
+    /// alternate between reading the high watermarks and reading the producers' transaction states. The first query and
+    /// the last query both read the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
-    /// The minimum round-trip time to the source cluster at which the mirror benefits from pipelining its queries for
-    /// the high watermarks. With a shorter round trip, the mirror reads the high watermarks often enough even if it
-    /// waits for each response before it sends the next query.
+    /// The minimum round-trip time to the source cluster at which the mirror benefits from pipelining its readings.
+    /// With a shorter round trip, the mirror reads the high watermarks often enough even if it waits for each response
+    /// before it sends the next query.
     package static let roundTripMin = Duration.milliseconds(30)
     private static let margin = Duration.milliseconds(10)
 
@@ -61,22 +61,22 @@ package struct PipelinedReadings {
 
     /// Returns true if the result of `orderedReadings` may depend on an assumption about the network latency.
     ///
-    /// `orderedReadings` determines the order in which the source cluster executed the mirror's requests. That order is
-    /// certain if each request was sent after the previous response had arrived. If requests overlapped,
-    /// `orderedReadings` infers the order from their send and receive times, and assumes that no round trip is much
-    /// faster than `shortestRoundTrip`.
+    /// `orderedReadings` determines the order in which the source cluster executed the readings. That order is certain
+    /// if each request was sent after the previous response had arrived. If requests overlapped, `orderedReadings`
+    /// infers the order from their send and receive times, and assumes that no round trip is much faster than
+    /// `shortestRoundTrip`.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
             && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
     }
 
-    /// Returns the responses to the high watermark requests, in the order in which the source cluster executed the
-    /// requests. A response is omitted if its place in that order is uncertain.
+    /// Returns the readings in the order in which the source cluster executed them. A reading is omitted if its place
+    /// in that order is uncertain.
     ///
-    /// Between two high watermark requests, the mirror queries the transaction coordinators for the producers that have
-    /// no pending commit or abort marker. This method returns the result of that query together with the second of the
-    /// two responses.
+    /// Between two readings, the mirror queries the transaction coordinators for the producers that have no pending
+    /// commit or abort marker. This method returns the result of that query together with the second of the two
+    /// readings.
     package func orderedReadings(shortestRoundTrip: Duration)
         -> [(
             highWatermarks: [TopicPartition: Offset],

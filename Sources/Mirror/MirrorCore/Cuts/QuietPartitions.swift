@@ -8,12 +8,12 @@ package import Model
 /// incremental fetch omits unchanged partitions. For busy partitions, the mirror uses ListOffsets, because a Fetch
 /// response would also contain a record batch for each changed partition.
 package struct QuietPartitions {
-    /// A partition counts as idle (quiet) if its high watermark stays the same for this long.
+    /// A partition counts as quiet if its high watermark stays the same for this long.
     private static let quietPeriod = Duration.seconds(5)
     /// How long the mirror reads high watermarks only with ListOffsets after a Fetch request has failed.
     ///
-    /// Normally, the mirror uses Fetch to read the high watermarks of idle partitions. Without this backoff, a source
-    /// cluster that throttles fetches would delay every read of the high watermarks.
+    /// Normally, the mirror uses Fetch to read the high watermarks of quiet partitions. Without this backoff, a source
+    /// cluster that throttles fetches would delay every reading.
     private static let failureBackoff = Duration.seconds(30)
 
     private struct Entry {
@@ -28,8 +28,7 @@ package struct QuietPartitions {
     package init() {}
 
     /// Returns the fetch offset to use if the mirror can read the partition's high watermark with a Fetch request.
-    /// Returns nil if the mirror must use ListOffsets instead. The mirror uses Fetch only for partitions without recent
-    /// writes.
+    /// Returns nil if the mirror must use ListOffsets instead. The mirror uses Fetch only for quiet partitions.
     ///
     /// A new leader can return an outdated high watermark in a Fetch response, but not in a ListOffsets response
     /// (KIP-207). The first request in each leader epoch is therefore ListOffsets.

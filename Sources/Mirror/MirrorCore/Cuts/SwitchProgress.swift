@@ -2,13 +2,14 @@ package import Metadata
 package import Model
 internal import InternalRecords
 
-/// The state machine that tracks a planned failover (`--switch`). It makes two decisions (docs/design/mirror.md).
+/// The state machine that tracks a *switch*, which is a planned failover (`--switch`). It makes two decisions
+/// (docs/design/mirror.md).
 ///
 /// First, it decides when the mirror may make the source cluster's topics read-only. The transactions that were open at
-/// the start of the failover must have ended by then. Otherwise, all producers would be blocked while the failover
-/// waits for one long transaction.
+/// the start of the switch must have ended by then. Otherwise, all producers would be blocked while the switch waits
+/// for one long transaction.
 ///
-/// Second, it decides when the mirror has copied all records, so that the failover can finish. Even a read-only log can
+/// Second, it decides when the mirror has copied all records, so that the switch can finish. Even a read-only log can
 /// keep growing, because each rejected transactional write leads to an abort marker. The mirror might never catch up
 /// with such a log. So once data batches have stopped arriving, the mirror reads the source's log end offsets and keeps
 /// them as a fixed target.
@@ -17,35 +18,35 @@ package struct SwitchProgress {
     /// log end offsets. The wait is needed because a Kafka broker reports a new config shortly before its logs apply
     /// that config.
     private static let fencePropagationDelay = Duration.seconds(1)
-    /// How long a source topic must receive no new record before a planned failover assumes that the producers have
-    /// stopped. This wait applies only if the topic could not be made read-only.
+    /// How long a source topic must receive no new record before a switch assumes that the producers have stopped. This
+    /// wait applies only if the topic could not be made read-only.
     private static let quietTime = Duration.seconds(5)
 
     /// The time since which the mirror has seen no new data in the source topics.
     ///
-    /// The value is nil until the planned failover has finished making these topics read-only. If another data batch
-    /// still arrives after that, the value is reset to the current time.
+    /// The value is nil until the switch has finished making these topics read-only. If another data batch still
+    /// arrives after that, the value is reset to the current time.
     private var quietSince: Instant?
     /// For each partition, the end offset of the last copied data batch at the time of the previous progress check. The
     /// next check compares these offsets with the current offsets to detect whether producers are still writing.
     private var dataEnds: [TopicPartition: Offset] = [:]
-    /// For each partition, the offset up to which the mirror must copy before the planned failover can finish.
+    /// For each partition, the offset up to which the mirror must copy before the switch can finish.
     ///
     /// The offset is the source partition's log end offset after the topic has become read-only. Abort markers can
     /// still extend a read-only log, but they do not raise this target. The dictionary is cleared if a source topic
     /// turns out to be writable or receives new data.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
-    /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.
+    /// The source cluster's high watermark of each partition when the switch began.
     private var initialEnds: [TopicPartition: Offset] = [:]
     /// The partitions whose old transactions have all ended. A transaction is old if it was already open when the
-    /// planned failover began, which means that it starts below the partition's offset in `initialEnds`.
+    /// switch began, which means that it starts below the partition's offset in `initialEnds`.
     private var drainedPartitions: Set<TopicPartition> = []
 
     package init() {}
 
-    /// Returns the partitions of `topics` that may still have a transaction that was open when the planned failover
-    /// (`--switch`) began. The caller must not make any topic read-only until this list is empty.
+    /// Returns the partitions of `topics` that may still have a transaction that was open when the switch began. The
+    /// caller must not make any topic read-only until this list is empty.
     package func undrainedPartitions(of topics: [MirroredTopic]) -> [TopicPartition] {
         topics.flatMap(\.partitionNames).filter { !drainedPartitions.contains($0) }
     }
@@ -64,7 +65,7 @@ package struct SwitchProgress {
     }
 
     /// Updates the state after a check of the source cluster's topic configs. `isFenced` is true if every topic that
-    /// the planned failover must make read-only is read-only on all source brokers.
+    /// the switch must make read-only is read-only on all source brokers.
     package mutating func receive(isFenced: Bool, now: Instant) {
         if isFenced {
             quietSince = quietSince ?? now
@@ -73,29 +74,28 @@ package struct SwitchProgress {
         }
     }
 
-    /// Returns true if the writes to the source cluster's topics have stopped for long enough to finish a planned
-    /// failover.
+    /// Returns true if the writes to the source cluster's topics have stopped for long enough to finish a switch.
     ///
     /// If the result is true, the caller must take two steps in this order:
     ///
     /// 1. Read the source cluster's log end offsets. The mirror must copy up to these offsets.
-    /// 2. Compute the offsets at which the failover will end the mirrored logs.
+    /// 2. Compute a cut.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fencePropagationDelay
         return quietSince.map { now - $0 >= time } ?? false
     }
 
-    /// Records the source cluster's log end offsets. A planned failover needs these offsets instead of the high
-    /// watermarks, because the high watermarks exclude batches that the source cluster has not replicated yet.
+    /// Records the source cluster's log end offsets. A switch needs these offsets instead of the high watermarks,
+    /// because the high watermarks exclude batches that the source cluster has not replicated yet.
     package mutating func receive(logEnds: [TopicPartition: Offset]) {
         sourceEnds.merge(logEnds) { min($0, $1) }
     }
 
-    /// Returns the reason why a planned failover (`--switch`) of `topics` cannot finish yet, or nil if it can finish.
+    /// Returns the reason why a switch of `topics` cannot finish yet, or nil if it can finish.
     ///
-    /// - Parameter cut: The offsets at which the failover would end the logs. The failover can finish only if all
-    ///   records of `topics` are below these offsets.
+    /// - Parameter cut: The cut at which the switch would end the logs. The switch can finish only if all records of
+    ///   `topics` are below this cut.
     package mutating func obstacle(
         to cut: MirrorCut, of topics: [MirroredTopic], now: Instant
     ) -> String? {

@@ -16,21 +16,19 @@ package struct TopologyCache {
     private static let pollIntervalPerPartition = Duration.milliseconds(5)
     /// A delay per source partition that limits the load on a large source cluster.
     ///
-    /// The mirror periodically computes where a failover would truncate the logs. Some of these computations need an
-    /// expensive Metadata request to every source broker. After such a computation, the mirror waits for this duration
+    /// Some attempts need a confirmation, which is expensive. After such an attempt, the mirror waits for this duration
     /// multiplied by the number of source partitions. See `cutInterval(afterRoundAt:)` for the limits of the wait.
     private static let confirmationIntervalPerPartition = Duration.milliseconds(2)
     private static let confirmationIntervalMax = Duration.seconds(2)
 
     private struct Confirmation {
         let topology: ClusterTopology
-        /// The source cluster's high watermarks. The mirror read these values first, and then verified `topology` with
-        /// all source brokers.
+        /// The source cluster's high watermarks. The mirror read these values first, and then confirmed `topology`.
         let highWatermarks: [TopicPartition: Offset]
         let time: Instant
         /// The source cluster's consumer group offsets. The mirror fetched these offsets from the group coordinators
-        /// just before it verified `topology` with all source brokers. The value is nil if the mirror reads group
-        /// offsets from `__consumer_offsets` instead.
+        /// just before it confirmed `topology`. The value is nil if the mirror reads group offsets from
+        /// `__consumer_offsets` instead.
         let fetchedOffsets: [GroupPartition: GroupOffset]?
     }
 
@@ -43,21 +41,18 @@ package struct TopologyCache {
 
     package init(_ settings: MirrorSettings) { self.settings = settings }
 
-    /// The source cluster's high watermarks from just before the last verification of the cached metadata, or nil if
-    /// the metadata is not verified.
-    ///
-    /// The mirror first reads these high watermarks. It then verifies the metadata by checking that all source brokers
-    /// return the same partitions and leaders.
+    /// The source cluster's high watermarks from just before the last confirmation of the cached metadata, or nil if
+    /// the metadata is not confirmed.
     package var confirmedHighWatermarks: [TopicPartition: Offset]? { confirmation?.highWatermarks }
 
-    /// Returns true if the source cluster's cached metadata is still usable. Otherwise, the mirror must request the
-    /// metadata from all source brokers again.
+    /// Returns true if the source cluster's cached metadata is still usable. Otherwise, the mirror must confirm the
+    /// metadata again.
     ///
     /// The cache may be outdated if the consumer group offsets have changed since the cache was filled. A transaction
     /// may have committed these offsets, and may also have written to a new partition that the cache lacks.
     ///
-    /// - Parameter attempt: A snapshot of the source cluster's offsets. This method checks only the group offsets that
-    ///   came from OffsetFetch responses.
+    /// - Parameter attempt: The current attempt. This method checks only the attempt's group offsets that came from
+    ///   OffsetFetch responses.
     package func covers(_ attempt: CutAttempt) -> Bool {
         attempt.fetchedOffsets == nil || attempt.fetchedOffsets == confirmation?.fetchedOffsets
     }
@@ -67,9 +62,9 @@ package struct TopologyCache {
         return readTime.map { now - $0 >= interval } ?? true
     }
 
-    /// Returns the source cluster's cached partitions and leaders. They are cached only after all source brokers have
-    /// returned the same metadata. Returns nil if the cache is empty or due for a refresh, in which case the mirror's
-    /// coordinator must send a Metadata request.
+    /// Returns the source cluster's cached partitions and leaders. They are cached only after a confirmation. Returns
+    /// nil if the cache is empty or due for a refresh, in which case the mirror's coordinator must send a Metadata
+    /// request.
     package func topology(now: Instant) -> ClusterTopology? {
         isPollDue(now: now) ? nil : confirmation?.topology
     }
@@ -86,9 +81,9 @@ package struct TopologyCache {
     /// take two steps in this order:
     ///
     /// 1. Read the source cluster's high watermarks.
-    /// 2. Verify that every source broker returns the same `topology`.
+    /// 2. Confirm `topology`.
     ///
-    /// - Parameter attempt: The high watermarks from step 1.
+    /// - Parameter attempt: The attempt with the readings from step 1.
     package mutating func recordConfirmation(
         of topology: ClusterTopology, after attempt: CutAttempt, now: Instant
     ) {
@@ -98,15 +93,15 @@ package struct TopologyCache {
         readTime = now
     }
 
-    /// Discards the cached metadata of the source cluster. The mirror must then request the metadata again, and check
-    /// that all source brokers return the same metadata.
+    /// Discards the cached metadata of the source cluster. The mirror must then request the metadata again, and confirm
+    /// it.
     package mutating func invalidate() { (confirmation, readTime) = (nil, nil) }
 
-    /// Returns how long the mirror waits before it recomputes the offsets at which a failover would truncate the logs.
+    /// Returns how long the mirror waits before it computes the next cut.
     ///
-    /// The result is normally the configured interval. If the previous computation had to request metadata from all
-    /// source brokers, the wait can be longer, in proportion to the number of source partitions. The wait is never
-    /// lengthened if the operator has set `mirror.cut.interval.ms` explicitly.
+    /// The result is normally the configured interval. If the previous computation needed a confirmation, the wait can
+    /// be longer, in proportion to the number of source partitions. The wait is never lengthened if the operator has
+    /// set `mirror.cut.interval.ms` explicitly.
     ///
     /// - Parameter start: The time at which the previous computation began.
     package func cutInterval(afterRoundAt start: Instant) -> Duration {

@@ -6,23 +6,22 @@ package import Model
 /// The plan of a failover with `--stop`: the offsets at which the failover ends each log, and a description for the
 /// operator (decision 0501).
 ///
-/// A topic without transactions keeps all copied records. A topic with transactions is truncated to its failover cut,
-/// which is a set of end offsets that splits no transaction, unless the operator chooses to keep all copied records.
+/// A topic without transactions keeps all copied records. A topic with transactions is truncated to its cut, unless the
+/// operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// A limit on the records that a failover removes without the operator's confirmation. To avoid splitting a
-    /// transaction, a failover removes the newest copied records from the logs. If a topic's removed records were
-    /// written over a longer period than this limit, the operator must choose `--exact` or `--keep-copied`.
+    /// A limit on the records that a failover removes without the operator's confirmation. A failover removes the
+    /// copied records beyond the cut. If a topic's removed records were written over a longer period than this limit,
+    /// the operator must choose `--exact` or `--keep-copied`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
     private static let linesMax = 20
 
-    /// The topics that were selected for the failover. Each topic's `state` contains the offsets at which the failover
-    /// will truncate the topic's partitions.
+    /// The topics that were selected for the failover. Each topic's `state` contains the cuts of the topic's
+    /// partitions.
     package private(set) var topics: [MirroredTopic] = []
     /// A partition whose leader has not reported how far it has copied the source, or nil if all leaders have reported.
-    /// Without a report, the failover truncates the partition to the offset that the mirror last stored in the
-    /// metadata, even with `--keep-copied`.
+    /// Without a report, the failover truncates the partition to its stored cut, even with `--keep-copied`.
     package private(set) var unreportedPartition: TopicPartition?
     /// The topics that the command does not take over from a copy, so that only the source can confirm that they lack
     /// nothing. The source of such a topic has outlived an earlier failover, or the command cancels the topic's
@@ -46,8 +45,8 @@ package struct FailoverPlan {
     /// application does not process that input again, so the results stay missing.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
-    /// The copied data that a failover with `--exact` would remove from each topic with transactions. Such a failover
-    /// truncates the logs to offsets at which no transaction is split.
+    /// The copied data beyond the cut of each topic with transactions. A failover with `--exact` would remove this
+    /// data.
     ///
     /// `count` is the number of offsets that the truncation would remove. `period` estimates the time span in which the
     /// records at these offsets were written, and is nil if the time span is unknown.
@@ -83,7 +82,7 @@ package struct FailoverPlan {
             // Choose the offsets at which the failover truncates the topic's logs. Skip the topic in two cases:
             // - The topic has already failed over.
             // - The mirror is still preparing the topic's existing logs for copying. This happens, for example, at the
-            //   start of a failback (mirroring back to the original cluster).
+            //   start of a failback.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -116,10 +115,9 @@ package struct FailoverPlan {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
         } else if topic.name.isRepartitionTopic {
-            // For a Kafka Streams repartition topic, let the failover truncate the logs at the offsets that the mirror
-            // has stored in the metadata, even if more records were copied. Discarding the extra records is safe. Kafka
-            // Streams resumes from consumer group offsets that were stored together with the truncation offsets, so it
-            // produces the discarded records again.
+            // For a Kafka Streams repartition topic, let the failover truncate the logs at the stored cut, even if more
+            // records were copied. Discarding the extra records is safe. Kafka Streams resumes from the cut's group
+            // offsets, so it produces the discarded records again.
             return
         }
         for report in reports {
@@ -132,7 +130,7 @@ package struct FailoverPlan {
             //   offset, so use the log end offset.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // Move the offset at which the failover truncates the log forward, from `cut.endOffset` to `end`.
+            // Move the cut forward, from `cut.endOffset` to `end`.
             //
             // The failover commits the open transaction of each producer in `committedProducerIDs`. That list was
             // computed for the old offset. By `end`, a listed producer may have finished its transaction and started a
@@ -173,9 +171,8 @@ package struct FailoverPlan {
         )
     }
 
-    /// Computes what a failover with `--exact` would remove from a transactional topic. Such a failover truncates the
-    /// topic's logs to offsets that split no transaction. This method adds the number of removed offsets and the
-    /// affected transactions to the failover summary.
+    /// Computes what a failover with `--exact` would remove from a transactional topic. This method adds the number of
+    /// removed offsets and the affected transactions to the failover summary.
     private mutating func recordExcess(
         of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
         now: Timestamp
@@ -242,9 +239,9 @@ package struct FailoverPlan {
             """
     }
 
-    /// The lines of text that show the operator what the failover does. By default, a failover truncates the mirrored
-    /// logs and saves the removed records separately, and the lines describe these records. With `--keep-copied`, the
-    /// failover keeps the mirrored records in the logs, and the lines list the transactions that may be incomplete.
+    /// The lines of text that show the operator what the failover does. By default, a failover sets the records beyond
+    /// the cut aside, and the lines describe these records. With `--keep-copied`, the failover keeps the mirrored
+    /// records in the logs, and the lines list the transactions that may be incomplete.
     package var summary: [String] {
         let unreported = unreportedPartition.map {
             "Partition \($0) has no leader that responds. Even with --keep-copied, every such partition ends at "

@@ -6,9 +6,8 @@ package import Model
 /// A snapshot of the source cluster's state, taken when the mirror had fully caught up with the source (decision 0520).
 /// The source counts as idle for as long as its state matches this snapshot.
 ///
-/// Normally, the mirror keeps recomputing the offsets at which a failover would truncate the mirrored logs. While the
-/// source is idle, the mirror skips that work, and polls only for new topics, configs and ACLs. The mirror still
-/// notices new records, because the destination's partition leaders keep fetching from the source.
+/// While the source is idle, the mirror computes no new cuts, and polls only for new topics, configs and ACLs. The
+/// mirror still notices new records, because the destination's partition leaders keep fetching from the source.
 package struct IdleSource {
     package let topology: ClusterTopology
     private let phases: [TopicID: MirrorPhase]
@@ -17,11 +16,10 @@ package struct IdleSource {
 
     /// Saves the source cluster's state after the mirror has caught up with the source cluster.
     ///
-    /// - Parameter cut: The result that a failover would have: the end offset of each mirrored log, and the offsets
-    ///   from which consumer groups would resume.
+    /// - Parameter cut: The latest cut, with its group offsets.
     /// - Parameter topics: All topics of the mirror.
-    /// - Returns: Nil if a planned failover is in progress, or if `cut` is not good enough. `cut` must be based on
-    ///   current high watermarks, must cover all groups, and must be certain to split no transaction.
+    /// - Returns: Nil if a switch is in progress, or if `cut` is not good enough. `cut` must be based on current high
+    ///   watermarks, must cover all groups, and must be certain to split no transaction.
     package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {
         partitions = Set(topics.filter(\.state.phase.isCopying).flatMap(\.partitionNames))
         guard partitions.allSatisfy({ cut.dataEnds[$0] != nil }), !cut.lacksGroups,
@@ -39,10 +37,10 @@ package struct IdleSource {
     /// True if the mirror was copying at least one partition when this state was saved.
     package var hasPartitions: Bool { !partitions.isEmpty }
 
-    /// Returns a metadata update that marks the stored failover offsets as still current. These are the offsets at
-    /// which a failover would truncate the mirrored logs. The update changes only their timestamp.
+    /// Returns a metadata update that marks the stored cut as still current. The update changes only the time of the
+    /// cut.
     ///
-    /// Returns nil if the source cluster might have changed since the offsets were computed.
+    /// Returns nil if the source cluster might have changed since the cut was computed.
     ///
     /// - Parameter progress: The copy progress that this cluster's partition leaders have reported. It shows whether
     ///   any source partition has changed.

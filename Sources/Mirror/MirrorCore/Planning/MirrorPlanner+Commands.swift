@@ -8,13 +8,12 @@ internal import TextFormats
 /// The metadata changes for the operator's commands that pause, resume or fail over mirrored topics. Repeating a
 /// command changes nothing.
 extension MirrorPlanner {
-    /// The threshold for warning the operator that a failover would leave one topic further behind than the others. For
-    /// example, a failover might keep one topic's records up to 12:00:00, and another topic's records up to 12:00:30.
-    /// The mirror warns if the difference between these times exceeds this threshold.
+    /// The threshold for warning the operator that one topic's cut is older than the cuts of the other topics. For
+    /// example, one topic's cut might be from 12:00:00, and another topic's cut from 12:00:30. The mirror warns if the
+    /// difference between these times exceeds this threshold.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
-    /// How long the brokers wait after a planned failover (`--switch`) has timed out before they cancel the failover.
-    /// This delay gives the command-line tool time to cancel the failover itself, and to print why the failover did not
-    /// finish.
+    /// How long the brokers wait after a switch has timed out before they cancel the switch. This delay gives the
+    /// command-line tool time to cancel the switch itself, and to print why the switch did not finish.
     private static let switchGracePeriod = Duration.seconds(5)
 
     /// Returns the mirror's topics that a command selects. Throws if the command names a topic that the mirror does not
@@ -77,11 +76,11 @@ extension MirrorPlanner {
             + "and a selected topic can be incomplete."
     }
 
-    /// Throws if a planned failover (`--switch`) would leave out a topic. There are two cases:
+    /// Throws if a switch would leave out a topic. There are two cases:
     ///
     /// - A source topic matches the topic patterns of both the command and the mirror, but is not being mirrored.
-    /// - The mirror is copying topics back to this cluster after an earlier failover, but one of the selected topics
-    ///   does not exist in the source cluster (see `leftoverTopics`).
+    /// - The mirror is performing a failback, but one of the selected topics does not exist in the source cluster (see
+    ///   `leftoverTopics`).
     package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError)
     {
@@ -96,10 +95,9 @@ extension MirrorPlanner {
     }
 
     /// Returns instructions that show the operator how to make the source cluster's topics writable again. The operator
-    /// needs these instructions if a planned failover (`--switch`) is cancelled while the mirror cannot reach the
-    /// source cluster.
+    /// needs these instructions if a switch is cancelled while the mirror cannot reach the source cluster.
     ///
-    /// - Parameter fenced: The configs of the source topics that the planned failover makes read-only.
+    /// - Parameter fenced: The configs of the source topics that the switch makes read-only.
     package func unfencingInstructions(for fenced: [Identifier: SourceTopicConfigs]) -> [String] {
         let servers = mirror.definition.allProperties["bootstrap.servers"] ?? ""
         let commands = mirror.topics.compactMap { topic -> String? in
@@ -121,8 +119,8 @@ extension MirrorPlanner {
         ] + commands
     }
 
-    /// Returns a warning if a finished planned failover (`--switch`) has left topics behind in the source cluster. A
-    /// topic is left behind if it matches the command's `--topics` option but was never mirrored.
+    /// Returns a warning if a finished switch has left topics behind in the source cluster. A topic is left behind if
+    /// it matches the command's `--topics` option but was never mirrored.
     package func warning(afterSwitch command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError) -> String?
     {
@@ -136,16 +134,14 @@ extension MirrorPlanner {
     }
 
     /// Returns true if the mirror is still making its initial copy of this topic, and the topic lags behind the other
-    /// mirrored topics. A failover would then end this topic at an earlier point in time than the other topics.
+    /// mirrored topics. The topic's cut is then older than the cut of the other topics.
     private func isLeftBehindInFirstCopy(_ state: MirroredTopicState) -> Bool {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
 
     /// Returns a warning if a failover could split a transaction because the mirror has skipped one of `topics`.
     ///
-    /// The mirror regularly computes offsets at which a failover can truncate the logs without splitting a transaction.
-    /// If the latest computation has skipped a topic, that guarantee does not cover transactions that also wrote to the
-    /// skipped topic.
+    /// If the latest cut omits a topic, the cut can split the transactions that also wrote to that topic.
     func omission(among topics: [MirroredTopic]) -> String? {
         let omitted = topics.filter {
             !$0.state.phase.isDetached && ($0.state.isOmitted || isLeftBehindInFirstCopy($0.state))
@@ -157,8 +153,7 @@ extension MirrorPlanner {
             + "failover, a transaction that spans an omitted topic and another topic can be incomplete."
     }
 
-    /// Returns a warning if one of `topics` lags far behind the other mirrored topics. A failover would then keep that
-    /// topic's records only up to a much earlier time than the records of the other topics.
+    /// Returns a warning if the cut of one of `topics` is much older than the cut of the other mirrored topics.
     ///
     /// For example, an application's output topic can lag behind its input topic. After a failover, output records
     /// would be missing, although the committed offsets show the input as processed. The mirror can prevent this
@@ -235,9 +230,9 @@ extension MirrorPlanner {
         return changes.isEmpty ? nil : change(changes)
     }
 
-    /// Returns the messages that a planned failover (`--switch`) prints before it changes anything.
+    /// Returns the messages that a switch prints before it changes anything.
     ///
-    /// - Parameter fenced: The configs of the source topics that the failover makes read-only.
+    /// - Parameter fenced: The configs of the source topics that the switch makes read-only.
     package func notes(
         aboutSwitchOf topics: [MirroredTopic], fenced: [Identifier: SourceTopicConfigs]
     ) -> [String] {
@@ -297,12 +292,11 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the metadata change for a `--pause`, `--resume` or `--switch` command on `topics`. The `--switch`
-    /// command performs a planned failover.
+    /// Returns the metadata change for a `--pause`, `--resume` or `--switch` command on `topics`.
     ///
-    /// - Parameter fenced: The source topics that the planned failover makes read-only, with their configs. If a topic
-    ///   is not listed here, the failover instead waits until the topic's producers have stopped.
-    /// - Parameter deadline: The time at which the planned failover times out.
+    /// - Parameter fenced: The source topics that the switch makes read-only, with their configs. If a topic is not
+    ///   listed here, the switch instead waits until the topic's producers have stopped.
+    /// - Parameter deadline: The time at which the switch times out.
     package func change(
         _ topics: [MirroredTopic], by action: ClusterMirrorAction,
         fenced: [Identifier: SourceTopicConfigs] = [:], deadline: Timestamp = Timestamp(0)
@@ -322,8 +316,8 @@ extension MirrorPlanner {
                     "The command does not apply to topic \(topic.name), which is in the state "
                         + "\(phase.name). \(advice)\(topic.state.failure)")
             }
-            // Skip a topic that is already in the requested phase. The exception is a repeated request for a planned
-            // failover (`--switch`), because that request sets a new deadline for the failover.
+            // Skip a topic that is already in the requested phase. The exception is a repeated request for a switch,
+            // because that request sets a new deadline for the switch.
             guard next != phase || next == .switching else { continue }
             if next == .switching { topic.state.switchDeadlineMs = deadline.rawValue }
             if next == .switching, phase != .switching {
@@ -337,12 +331,10 @@ extension MirrorPlanner {
         return change(changes)
     }
 
-    /// Returns a metadata change that cancels each planned failover (`--switch`) that has timed out. Returns nil if no
-    /// failover has timed out.
+    /// Returns a metadata change that cancels each switch that has timed out. Returns nil if no switch has timed out.
     ///
-    /// A planned failover makes the source cluster's topics read-only. After the cancellation, the broker that
-    /// coordinates the mirror makes these topics writable again, even if the command-line tool that started the
-    /// failover has exited.
+    /// A switch makes the source cluster's topics read-only. After the cancellation, the broker that coordinates the
+    /// mirror makes these topics writable again, even if the command-line tool that started the switch has exited.
     package func cancelExpiredSwitches(now: Timestamp) -> ClusterMirrorChange? {
         let expired = mirror.topics.filter {
             $0.state.phase == .switching

@@ -40,13 +40,12 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the compacted topics that the metadata change `cut` affects. `cut` advances the offsets at which a
-    /// failover would truncate the mirrored logs.
+    /// Returns the compacted topics that the metadata change `cut` affects.
     ///
-    /// The destination cluster compacts the logs up to these offsets, so `cut` exposes more records to compaction. But
-    /// a user may have disabled compaction on the source topic before writing these records. The caller must therefore
-    /// read the returned topics' `compactionConfigs` from the source cluster. That read must happen after the read of
-    /// the high watermarks from which `cut` was computed.
+    /// The destination cluster compacts the logs up to their cut, so `cut` exposes more records to compaction. But a
+    /// user may have disabled compaction on the source topic before writing these records. The caller must therefore
+    /// read the returned topics' `compactionConfigs` from the source cluster. That read must happen after the readings
+    /// from which `cut` was computed.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
@@ -56,13 +55,11 @@ extension MirrorPlanner {
         }
     }
 
-    /// Adds the source cluster's topic configs to the metadata change `cut`, and returns the combined change. `cut`
-    /// advances the failover offsets, which are the offsets at which a failover would truncate the logs.
+    /// Adds the source cluster's topic configs to the metadata change `cut`, and returns the combined change.
     ///
-    /// This cluster compacts a mirrored log up to its failover offset, so the configs must be updated together with the
-    /// offsets. For example, a user disables compaction on the source topic and then writes new records. If the
-    /// failover offset moved past these records while the old config still applied, this cluster could wrongly compact
-    /// them.
+    /// This cluster compacts a mirrored log up to its cut, so the configs must be updated together with the cut. For
+    /// example, a user disables compaction on the source topic and then writes new records. If the cut moved past these
+    /// records while the old config still applied, this cluster could wrongly compact them.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

@@ -4,17 +4,16 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The methods that plan how to update a mirror's failover offsets in the cluster metadata. The failover offsets are
-/// the offsets at which a failover would truncate the mirrored logs (docs/design/mirror.md and decision 0501).
+/// The methods that plan how to update a mirror's cut in the cluster metadata (docs/design/mirror.md and decision
+/// 0501).
 ///
-/// Normally, each update stores new failover offsets. If the mirror cannot compute new failover offsets, the update
-/// only advances the log start offsets of the mirrored partitions.
+/// Normally, each update stores a new cut. If the mirror cannot compute a new cut, the update only advances the log
+/// start offsets of the mirrored partitions.
 extension MirrorPlanner {
     /// Returns true if `change` must be written to the metadata log.
     ///
-    /// While the source cluster is idle, a change contains no new offsets. It only advances the time up to which the
-    /// mirrored logs are known to be complete. Such a change is written at most once a minute, so that an idle mirror
-    /// does not fill the metadata log.
+    /// While the source cluster is idle, a change contains no new offsets. It only advances the time of the cut. Such a
+    /// change is written at most once a minute, so that an idle mirror does not fill the metadata log.
     ///
     /// - Parameter change: A metadata change that `store(_:finishesSwitch:)` has returned.
     package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
@@ -24,11 +23,11 @@ extension MirrorPlanner {
             || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
     }
 
-    /// Returns the metadata change that stores the offsets at which a failover would truncate the mirrored logs.
+    /// Returns the metadata change that stores a cut.
     ///
-    /// - Parameter cut: The truncation offsets to store, and the matching consumer group offsets. A partition that is
-    ///   not in `cut` keeps its stored offsets.
-    /// - Parameter finishesSwitch: True to also complete a planned failover (`--switch`) at these offsets.
+    /// - Parameter cut: The cut to store, with its group offsets. A partition that is not in `cut` keeps its stored
+    ///   cut.
+    /// - Parameter finishesSwitch: True to also complete a switch at this cut.
     package func store(_ cut: MirrorCut, finishesSwitch: Bool) -> ClusterMirrorChange {
         var times: [Identifier: Timestamp] = [:]
         for topic in mirror.topics where topic.state.phase.isCopying {
@@ -44,8 +43,8 @@ extension MirrorPlanner {
                 (state.hasCut, state.isInCut) = (true, time == newest)
                 if finishesSwitch, state.phase == .switching {
                     (state.phase, state.isInCut, state.wasSwitched) = (.stopping, false, true)
-                    // A planned failover keeps all records of the source cluster, so it cannot split a transaction.
-                    // Clear any earlier warning about a split transaction.
+                    // A switch keeps all records of the source cluster, so it cannot split a transaction. Clear any
+                    // earlier warning about a split transaction.
                     state.uncertainty = ""
                     detached.append(topic)
                 }
@@ -67,8 +66,7 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the topic's mirror state, updated with the offsets in `cut`. A failover would end the topic's partitions
-    /// at these offsets.
+    /// Returns the topic's mirror state, updated with `cut`.
     private func state(of topic: MirroredTopic, after cut: MirrorCut) -> MirroredTopicState {
         var state = topic.state
         for (index, partition) in topic.partitionNames.enumerated() {
@@ -126,8 +124,8 @@ extension MirrorPlanner {
     /// Returns a message that explains to the operator why `topic` holds up the mirror's other topics.
     ///
     /// The mirror is not copying `topic`. If a transaction writes to both `topic` and other topics, this cluster
-    /// receives only part of the transaction. A failover must not keep a partial transaction. Until the problem is
-    /// resolved, a failover would therefore discard the new records of the other topics too.
+    /// receives only part of the transaction. Until the problem is resolved, the cut of the other topics therefore
+    /// cannot advance.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -143,7 +141,7 @@ extension MirrorPlanner {
     /// offsets. Returns nil if no offset can advance.
     ///
     /// The mirror uses this method to free space when a disk is full. At other times, the mirror advances the log start
-    /// offsets whenever it stores its progress.
+    /// offsets whenever it stores a cut.
     ///
     /// The change keeps the records that a consumer group would need after a failover. For example, a group has
     /// committed offset 150 in the source cluster, but this cluster's copy of the committed offset is still 100. After

@@ -6,8 +6,8 @@ internal import TextFormats
 extension MirrorPlanner {
     /// The time after which a mirror's lack of progress is reported as a problem.
     ///
-    /// The mirror regularly computes the offsets at which a failover would truncate the logs. The problem is reported
-    /// if the last result is older than both this value and three times `mirror.cut.interval.ms`.
+    /// The problem is reported if the latest cut is older than both this value and three times
+    /// `mirror.cut.interval.ms`.
     private static let cutAgeMax = Duration.seconds(10)
     /// The maximum number of problems that the description of a mirror lists. The same limit applies separately to
     /// warnings.
@@ -118,9 +118,8 @@ extension MirrorPlanner {
             }
             // Report a problem if this topic has fallen too far behind the other mirrored topics.
             //
-            // The mirror regularly updates the offsets at which a failover would truncate the logs. `isInCut` is false
-            // if the latest update has skipped this topic. In that case, report the topic unless its offsets were
-            // updated recently.
+            // `isInCut` is false if the latest cut omits this topic. In that case, report the topic unless its own cut
+            // is recent.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

@@ -170,9 +170,9 @@ extension MirrorPlanner {
     /// Returns the metadata change that adds a newly discovered source topic to the mirror. The change creates the
     /// topic in this cluster, or uses an existing empty topic with the same name.
     ///
-    /// - Parameter isNew: True if the source topic did not exist yet when the mirror last computed where a failover
-    ///   would truncate the logs. The next computation must include a new topic. Otherwise, a failover could split a
-    ///   transaction that has written to both the new topic and an older topic.
+    /// - Parameter isNew: True if the source topic did not exist yet at the time of the latest cut. The next cut must
+    ///   include a new topic. Otherwise, the cut could split a transaction that has written to both the new topic and
+    ///   an older topic.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -368,8 +368,8 @@ extension MirrorPlanner {
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
         // Existing group offsets may refer to records that only this cluster had. Store the current time, so that the
-        // next failover can find and reset these offsets by their commit time. Skip this step after a planned failover
-        // to the other cluster (`wasSwitched`), because that cluster has received all records.
+        // next failover can find and reset these offsets by their commit time. Skip this step after a switch to the
+        // other cluster (`wasSwitched`), because that cluster has received all records.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
@@ -424,9 +424,9 @@ extension MirrorPlanner {
                     + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
                     + "the source, or delete \(name) and its records in this cluster.")
         }
-        // An earlier planned failover (`--switch`) may have changed some configs to make the local topic read-only.
-        // Reset these configs to the source topic's values now. The mirror copies all other configs later, after the
-        // partition leaders have compared the local logs with the source cluster's logs.
+        // An earlier switch may have changed some configs to make the local topic read-only. Reset these configs to the
+        // source topic's values now. The mirror copies all other configs later, after the partition leaders have
+        // compared the local logs with the source cluster's logs.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
             SwitchFence.configNames.contains($0.name)
         }
@@ -440,8 +440,8 @@ extension MirrorPlanner {
 
     /// Returns the topics that match the failback `command` but exist only in this cluster.
     ///
-    /// A failback mirrors topics back to this cluster after a failover. It truncates a local topic only if that topic
-    /// also exists in the other cluster. It can therefore split a transaction that wrote to both kinds of topic.
+    /// A failback truncates a local topic only if that topic also exists in the other cluster. It can therefore split a
+    /// transaction that wrote to both kinds of topic.
     private func topics(leftOverBy command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
         throws(MirrorError) -> [TopicImage]
     {
@@ -456,9 +456,8 @@ extension MirrorPlanner {
         }.compactMap { image.topic(named: $0) }
     }
 
-    /// The selected local topics that a failback cannot copy, because the other cluster lacks them. A failback mirrors
-    /// topics back to this cluster after a failover. A topic stays in this list until the operator deletes the topic or
-    /// excludes it from the mirror.
+    /// The selected local topics that a failback cannot copy, because the other cluster lacks them. A topic stays in
+    /// this list until the operator deletes the topic or excludes it from the mirror.
     package var leftoverTopics: [Identifier] {
         let mirrored = Set(mirror.topics.map(\.id))
         return mirror.definition.leftoverTopicIDs.map { TopicID($0) }.filter {

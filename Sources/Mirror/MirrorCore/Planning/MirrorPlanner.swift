@@ -59,14 +59,12 @@ package struct MirrorPlanner {
 
     /// Returns the metadata change that moves a topic to another mirror phase.
     ///
-    /// If the new phase stops the copying of the topic, the change also stores the time up to which the topic's copy is
-    /// complete.
+    /// If the new phase stops the copying of the topic, the change also stores the time of the topic's cut.
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // The topics that a mirror is copying share one timestamp, `cutTime`: their copies are complete up to that
-        // time. If the mirror stops copying this topic, save the current timestamp in the topic's own state, because
-        // the shared timestamp will keep advancing.
+        // The topics that a mirror is copying share the time of their cut, `cutTime`. If the mirror stops copying this
+        // topic, save the current timestamp in the topic's own state, because the shared timestamp will keep advancing.
         //
         // The phase `logTruncation` is an exception, because it comes before the copying begins.
         if !phase.isCopying, phase != .logTruncation {
@@ -92,10 +90,10 @@ package struct MirrorPlanner {
         return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
-    /// Cancels a planned failover (`--switch`) for all of its topics if `changes` marks any of these topics as failed.
-    /// Returns `changes` with the cancellations added.
+    /// Cancels a switch for all of its topics if `changes` marks any of these topics as failed. Returns `changes` with
+    /// the cancellations added.
     ///
-    /// Without the cancellation, the failover would be partial: the failed topic would stay in the source cluster, and
+    /// Without the cancellation, the switch would be partial: the failed topic would stay in the source cluster, and
     /// the other topics would move to this cluster.
     private func cancellingSwitchAfterFailure(_ changes: [TopicChange]) -> [TopicChange] {
         let failed = Set(
@@ -128,7 +126,7 @@ package struct MirrorPlanner {
                 topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
                 // Hide all records from `read_committed` consumers for now. The log will be truncated to the last
                 // record that both clusters have, and this truncation can split a transaction. The records become
-                // visible again when the mirror has found end offsets that split no transaction.
+                // visible again when the mirror has found a cut.
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
@@ -189,9 +187,9 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // Handle the cancellation of a failback (mirroring a topic back to its original cluster). An operator cancels a
-        // failback by running the failover command. The command counts as a cancellation if some partition's log is
-        // still untouched by the failback (`keepsOwnRecords`).
+        // Handle the cancellation of a failback. An operator cancels a failback by running the failover command. The
+        // command counts as a cancellation if some partition's log is still untouched by the failback
+        // (`keepsOwnRecords`).
         //
         // A real failover sets `failoverEpoch` to mark this cluster as the topic's new owner. After a cancellation the
         // other cluster remains the owner, so clear `failoverEpoch`. The operator can then start the failback again.
@@ -207,9 +205,8 @@ package struct MirrorPlanner {
                     "Partition \(index) ended at offset \(end), before the cut at offset "
                     + "\(cut.endOffset). Transactions with records in that range are incomplete."
             }
-            // Replace the planned truncation offset (`cut.endOffset`) with the actual truncation offset (`end`). The
-            // actual offset can be higher: if the planned offset is inside a record batch, the leader keeps the whole
-            // batch.
+            // Replace the end of the cut (`cut.endOffset`) with the actual truncation offset (`end`). The actual offset
+            // can be higher: if the cut is inside a record batch, the leader keeps the whole batch.
             cut.stableOffset = cut.stableOffset < cut.endOffset ? min(cut.stableOffset, end) : end
             (cut.endOffset, cut.failoverMarkerCount) = (end, max(0, report.logEndOffset - end))
             cut.logStartOffset = min(cut.logStartOffset, end)
@@ -283,8 +280,8 @@ package struct MirrorPlanner {
         Int32(clamping: Int64(source.highestLeaderEpoch.rawValue) + epochMargin)
     }
 
-    /// The topics whose planned failover (`--switch`) was cancelled or has failed. These topics may still be read-only
-    /// in the source cluster, so the mirror must restore their configs there.
+    /// The topics whose switch was cancelled or has failed. These topics may still be read-only in the source cluster,
+    /// so the mirror must restore their configs there.
     package var topicsToUnfence: [MirroredTopic] {
         mirror.topics.filter {
             !$0.state.replacedConfigs.isEmpty && $0.state.phase != .switching
@@ -292,12 +289,11 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns a problem message for each source topic that an earlier planned failover (`--switch`) has left
-    /// read-only.
+    /// Returns a problem message for each source topic that an earlier switch has left read-only.
     ///
-    /// A planned failover makes a source topic read-only by changing the topic's configs. The mirror saves the original
-    /// configs in its own metadata. If that metadata is deleted during the failover, the mirror cannot restore the
-    /// configs, and the source topic stays read-only.
+    /// A switch makes a source topic read-only by changing the topic's configs. The mirror saves the original configs
+    /// in its own metadata. If that metadata is deleted during the switch, the mirror cannot restore the configs, and
+    /// the source topic stays read-only.
     package func problems(withFencesOf configs: [Identifier: SourceTopicConfigs]) -> [String] {
         mirror.topics.filter {
             $0.state.phase == .mirroring && $0.state.replacedConfigs.isEmpty
@@ -308,8 +304,8 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns the metadata change that finishes the cancellation of a planned failover (`--switch`). The change
-    /// records that the source cluster's topics are writable again.
+    /// Returns the metadata change that finishes the cancellation of a switch. The change records that the source
+    /// cluster's topics are writable again.
     package func finishUnfencing() -> ClusterMirrorChange {
         change(
             topicsToUnfence.map { topic in

@@ -43,8 +43,7 @@ package struct SourceTopicConfigs: Equatable, Sendable {
 
     package var isFenced: Bool { SwitchFence { values[$0] } != nil }
 
-    /// The config values to save before a planned failover (`--switch`). The failover overwrites these configs to make
-    /// the topic read-only.
+    /// The config values to save before a switch. The switch overwrites these configs to make the topic read-only.
     ///
     /// A value is nil if the topic inherits that config from the broker. All values are nil if the topic is already
     /// read-only.
@@ -78,7 +77,7 @@ package struct MirrorProgress {
     /// Returns two times, both according to the clock of the broker that coordinates the mirror:
     ///
     /// - `now` is the current time.
-    /// - `cutTime` is the mirror's latest recovery point: the time up to which a failover would keep the records.
+    /// - `cutTime` is the time of the mirror's latest cut.
     ///
     /// - Parameter localTime: The value to use for `now` if the coordinating broker has not reported its time.
     func coordinatorClock(of mirror: ClusterMirror, localTime: Timestamp)

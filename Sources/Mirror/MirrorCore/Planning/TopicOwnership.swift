@@ -11,14 +11,14 @@ package import Model
 ///                              ▲                           │                                              │
 ///                              └────────── start, in either direction ────────────────────────────────────┘
 ///
-/// `--start`, `--stop` and `--switch` are operator commands. `--stop` performs a failover, and `--switch` performs a
-/// planned failover. After a failover, the operator can run `--start` on either cluster:
+/// `--start`, `--stop` and `--switch` are operator commands. After a failover, the operator can run `--start` on either
+/// cluster:
 ///
 /// - On the former source cluster, `--start` reverses the direction of the mirror (a *failback*).
 /// - On the former destination cluster, `--start` *resumes* the mirror, for example after a failover test.
 ///
-/// The cluster on which `--start` runs becomes the destination. It moves the records that it has written since the
-/// failover out of its logs, and keeps them on disk.
+/// The cluster on which `--start` runs becomes the destination. It sets aside the records that it has written since the
+/// failover.
 package enum TopicOwnership: Equatable {
     /// The topics of the two clusters have no records in common.
     case unrelated
@@ -42,7 +42,7 @@ package enum TopicOwnership: Equatable {
         let topicID: UUID
         let mirrorState: MirroredTopicState?
         let logEnds: [Int64]
-        /// True if a planned failover (`--switch`) has set the configs that make the topic read-only.
+        /// True if a switch has set the configs that make the topic read-only.
         let isFenced: Bool
 
         package init(
@@ -75,7 +75,7 @@ package enum TopicOwnership: Equatable {
         /// The number of records in this topic that the remote cluster has and the local cluster lacks. The number is
         /// computed from offset ranges. The local cluster is the cluster that executes the mirror command.
         package let remoteWrites: Int64
-        /// True if the former source is still read-only because of a planned failover (`--switch`).
+        /// True if the former source is still read-only because of a switch.
         let isSourceFenced: Bool
 
         /// Returns the end offset of the records that both clusters have in one partition.
@@ -92,8 +92,7 @@ package enum TopicOwnership: Equatable {
         /// The mirror can start after it has truncated the local topic to the records that both clusters share.
         case align(Failover)
         /// The mirror can start only with the operator's consent. The local topic has records that the other cluster
-        /// lacks, and starting the mirror removes these records from the log. The brokers keep a separate copy of the
-        /// removed records on disk.
+        /// lacks, and starting the mirror sets these records aside.
         case requireConsent(Failover)
         /// The command is rejected, because the other cluster already mirrors the topic from this cluster. Mirroring in
         /// both directions would form a cycle.
@@ -122,8 +121,8 @@ package enum TopicOwnership: Equatable {
         _ state: MirroredTopicState, promoted: Site, local: TopicState, remote: TopicState
     ) {
         let (new, former) = promoted == .local ? (local, remote) : (remote, local)
-        // After a planned failover, the topic is read-only in the former source cluster. That cluster can still append
-        // abort markers for the transactions whose writes it has rejected. Do not count these markers as writes.
+        // After a switch, the topic is read-only in the former source cluster. That cluster can still append abort
+        // markers for the transactions whose writes it has rejected. Do not count these markers as writes.
         let isFenced = state.wasSwitched && former.isFenced
         var (newWrites, formerWrites): (Int64, Int64) = (0, 0)
         for index in 0..<max(new.logEnds.count, former.logEnds.count) {
@@ -168,8 +167,8 @@ extension MirroredTopicState {
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A negative `failoverEpoch` means that an operator has cancelled a failback (mirroring the topic back to this
-        // cluster). In that case, the logs of the two clusters are the same only below `sharedEndOffset`.
+        // A negative `failoverEpoch` means that an operator has cancelled a failback. In that case, the logs of the two
+        // clusters are the same only below `sharedEndOffset`.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

@@ -9,36 +9,34 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// One search for the offsets to which a failover would truncate the mirrored logs. The search has three steps:
+/// One search for a cut. The search has three steps:
 ///
-/// 1. Take a snapshot of the source cluster's high watermarks (`CutAttempt`).
-/// 2. Wait briefly for the mirror to copy the records up to these high watermarks.
-/// 3. Compute the truncation offsets from the snapshot (`CutSelection`).
+/// 1. Take the readings of a new attempt.
+/// 2. Wait briefly for the mirror to copy the records up to these readings.
+/// 3. Compute the cut from the attempt (`CutSelection`).
 ///
-/// If a partition is still behind after step 2, the mirror keeps the snapshot in `CutHistory` for a later search.
+/// If a partition is still behind after step 2, the mirror keeps the attempt in `CutHistory` for a later search.
 final class CutSearch {
     struct Outcome {
         let cut: MirrorCut
-        /// The error that occurred during the search, or nil. After an error, the search could not advance some topics'
-        /// failover offsets, which are the offsets at which a failover would end the logs.
+        /// The error that occurred during the search, or nil. After an error, the search could not advance the cut of
+        /// some topics.
         let problem: BackupError?
     }
 
     /// The delay before this search repeats a query. The search repeatedly reads the source cluster's high watermarks,
     /// and repeatedly queries the destination's partition leaders to check how far they have copied.
     private static let pause = Duration.milliseconds(20)
-    /// The timeout of one search for the offsets at which a failover would truncate the logs. The timeout starts once
-    /// the search has first read the source cluster's offsets. Until the timeout expires, the search may wait for
-    /// lagging partitions or read the source's offsets again.
+    /// The timeout of one search. The timeout starts once the search has first read the source cluster's offsets. Until
+    /// the timeout expires, the search may wait for lagging partitions or read the source's offsets again.
     ///
     /// The timeout is short because one search covers all topics, so a single lagging topic delays the result for every
     /// topic.
     private static let waitTimeout = Duration.seconds(1)
-    /// How long the mirror keeps pipelining its requests for the source cluster's high watermarks, once it has started
-    /// to do so (see `PipelinedReadings`).
+    /// How long the mirror keeps pipelining its readings, once it has started to do so (see `PipelinedReadings`).
     ///
-    /// The mirror samples the high watermarks to infer the order of the source cluster's transactions. If the samples
-    /// leave that order unclear, the mirror starts pipelining to get more frequent samples.
+    /// If the readings leave the order of the source cluster's transactions unclear, the mirror starts pipelining to
+    /// get more frequent readings.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -60,8 +58,7 @@ final class CutSearch {
     private var sourceFailure: BackupError?
     private var deadline: Instant?
 
-    /// Creates a search for the mirror's next failover offsets, which are the offsets at which a failover would split
-    /// no transaction.
+    /// Creates a search for the mirror's next cut.
     ///
     /// - Parameter reports: How far each partition has been copied from the source cluster, as reported by the
     ///   partition leaders of the destination cluster before this search starts.
@@ -125,11 +122,11 @@ final class CutSearch {
         if coordinator.topologyCache.covers(attempt) {
             attempt.confirmedHighWatermarks = coordinator.topologyCache.confirmedHighWatermarks
         }
-        // Decide whether to pipeline the requests for the source cluster's high watermarks. Pipelining is allowed only
-        // until `overlapEndTime`, and is useful in two cases:
+        // Decide whether to pipeline the readings. Pipelining is allowed only until `overlapEndTime`, and is useful in
+        // two cases:
         //
         // - The round-trip time to the source cluster is long.
-        // - This is the first try of this `CutSearch` (`deadline` is nil). The mirror needs to measure the round-trip
+        // - This is the first attempt of this search (`deadline` is nil). The mirror needs to measure the round-trip
         //   time, and only pipelined requests provide that measurement.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= PipelinedReadings.roundTripMin
@@ -141,7 +138,7 @@ final class CutSearch {
         PipelinedHighWatermarkReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             let roundTrip = coordinator.roundTrips.shortest
-            // Record whether the order of the high watermark responses relies on an assumption about network delays.
+            // Record whether the order of the readings relies on an assumption about network delays.
             //
             // The mirror sent several requests at once, and must know in which order the source cluster executed them.
             // A single broker executes requests in the order in which they were sent. With several brokers, the mirror
@@ -156,9 +153,9 @@ final class CutSearch {
                     producersWithoutPendingMarkers: reading.producersWithoutPendingMarkers)
             }
             sourceFailure = sourceFailure ?? failure
-            // The search needs a fixed number of high watermark samples, and the concurrent requests may have produced
-            // too few. This happens because `orderedReadings` drops a sample if its order relative to the other samples
-            // is uncertain. Read the missing samples now, one request at a time.
+            // The attempt needs a fixed number of readings, and the concurrent requests may have produced too few. This
+            // happens because `orderedReadings` drops a reading if its place in the order is uncertain. Take the
+            // missing readings now, one at a time.
             continueReadings(of: attempt)
         }
     }
@@ -193,10 +190,9 @@ final class CutSearch {
         }
     }
 
-    /// Queries every source broker to verify that the cached list of partitions and leaders is still correct. If so,
-    /// stores `attempt`, which is a snapshot of the source cluster's high watermarks.
+    /// Confirms the cached topology with every source broker. If the topology is still correct, stores `attempt`.
     ///
-    /// The mirror used the cached list to request these high watermarks. With an outdated list, the mirror could have
+    /// The mirror used the cached topology for the attempt's readings. With an outdated topology, the mirror could have
     /// queried a former leader or missed a new partition.
     private func confirm(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
@@ -245,8 +241,8 @@ final class CutSearch {
     /// Sends DescribeProducers for the source partitions that the mirror has not copied completely.
     ///
     /// A transaction can have records that the mirror has copied from one partition, and records that it has not copied
-    /// yet from another partition. A failover must not split such a transaction, so the mirror must know which
-    /// producers may have written the uncopied records.
+    /// yet from another partition. A cut must not split such a transaction, so the mirror must know which producers may
+    /// have written the uncopied records.
     private func describeProducers(for selection: CutSelection) {
         let partitions = selection.partitionsToDescribe
         guard !partitions.isEmpty else { return conclude(selection) }

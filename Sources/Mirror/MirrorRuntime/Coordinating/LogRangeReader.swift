@@ -6,11 +6,10 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Reads the source cluster's high watermarks and log start offsets. The mirror needs these offsets to compute where a
-/// failover would truncate the logs.
+/// Reads the source cluster's high watermarks and log start offsets. The mirror needs these offsets to compute a cut.
 ///
 /// The type of request depends on the partition. Partitions that have had recent writes are queried with ListOffsets.
-/// Idle partitions (`QuietPartitions`) are queried with incremental fetches (KIP-227) that return immediately.
+/// Quiet partitions (`QuietPartitions`) are queried with incremental fetches (KIP-227) that return immediately.
 final class LogRangeReader {
     typealias Offsets = SourceCluster.PartitionResults<Offset>
     private typealias Responses = SourceCluster.PartitionResults<FetchResponse.PartitionData>
@@ -93,8 +92,8 @@ final class LogRangeReader {
     /// Merges the offsets from Fetch responses with the offsets from ListOffsets responses.
     ///
     /// - Parameter spec: `.latest` selects the high watermarks. Any other value selects the log start offsets.
-    /// - Parameter partitions: The partitions to look up in the Fetch `responses`. These partitions have no recent
-    ///   writes. Fetch is cheap for them, because an incremental Fetch response omits unchanged partitions.
+    /// - Parameter partitions: The partitions to look up in the Fetch `responses`. These partitions are quiet. Fetch is
+    ///   cheap for them, because an incremental Fetch response omits unchanged partitions.
     /// - Parameter listed: The offsets that ListOffsets has returned for the other partitions.
     private func adding(
         _ spec: OffsetSpec, of partitions: [TopicPartition], from responses: [Responses],

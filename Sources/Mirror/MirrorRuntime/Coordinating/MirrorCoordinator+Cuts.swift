@@ -8,9 +8,7 @@ internal import Mirroring
 internal import Model
 internal import Ports
 
-/// The methods with which the mirror's coordinator finds and stores failover cuts, and completes a planned failover
-/// (`--switch`). A failover cut is a set of offsets, one for each partition, at which a failover can truncate the
-/// mirrored logs without splitting a transaction.
+/// The methods with which the mirror's coordinator finds and stores cuts, and completes a switch.
 extension MirrorCoordinator {
     /// The minimum interval between two runs of `advanceLogStarts`.
     ///
@@ -18,10 +16,9 @@ extension MirrorCoordinator {
     /// `advanceLogStarts` advances these offsets instead.
     private static let logStartInterval = Duration.seconds(5)
 
-    /// Computes and stores new failover offsets, which are the offsets at which a failover would end the mirrored logs
-    /// without splitting a transaction.
+    /// Computes and stores a new cut.
     ///
-    /// - Parameter then: The completion handler. It receives an error if some topics did not get new failover offsets.
+    /// - Parameter then: The completion handler. It receives an error if some topics did not get a new cut.
     func takeCut(
         in topology: ClusterTopology, _ planner: MirrorPlanner,
         then: @escaping (BackupError?) -> Void
@@ -69,9 +66,8 @@ extension MirrorCoordinator {
 
     /// Advances the log start offsets of the mirrored partitions toward the source cluster's log start offsets.
     ///
-    /// This method is a fallback. The mirror coordinator regularly computes where a failover would truncate the logs,
-    /// and normally advances the log start offsets in the same step. However, that step can keep failing for some
-    /// topics, for example because a disk is full.
+    /// This method is a fallback. The mirror coordinator normally advances the log start offsets when it stores a cut.
+    /// However, that step can keep failing for some topics, for example because a disk is full.
     ///
     /// Errors in this method are ignored. The coordinator already reports the failure of the regular step, and calls
     /// this method again later.
@@ -139,7 +135,7 @@ extension MirrorCoordinator {
 
     // MARK: Switches
 
-    /// Advances a planned failover (`--switch`) as far as is possible now. The steps are:
+    /// Advances a switch as far as is possible now. The steps are:
     ///
     /// 1. Wait until the open transactions in the source cluster have ended.
     /// 2. Make the source cluster's topics read-only.
@@ -183,7 +179,7 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Makes the source cluster's topics read-only for a planned failover.
+    /// Makes the source cluster's topics read-only for a switch.
     ///
     /// The method first queries every source broker for the topics' configs. If any broker reports a topic as writable,
     /// the method changes that topic's configs to block writes.
@@ -209,8 +205,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Makes the source cluster's topics writable again after a planned failover (`--switch`) was cancelled or has
-    /// failed, by restoring their former configs.
+    /// Makes the source cluster's topics writable again after a switch was cancelled or has failed, by restoring their
+    /// former configs.
     func unfence(_ planner: MirrorPlanner, then: @escaping (BackupError?) -> Void) {
         source.alterConfigs(planner.topicsToUnfence.map { ($0.name, $0.state.replacedConfigs) }) {
             [self] error in

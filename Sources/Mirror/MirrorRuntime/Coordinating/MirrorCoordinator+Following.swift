@@ -60,8 +60,8 @@ extension MirrorCoordinator {
                 following.reportMessages(planner)
             } else {
                 // The error may have interrupted the copying of the source cluster's configs and ACLs. Reset
-                // `refreshTime`, so that the next call copies them again. Otherwise, a planned failover could finish
-                // while this cluster has outdated configs or ACLs.
+                // `refreshTime`, so that the next call copies them again. Otherwise, a switch could finish while this
+                // cluster has outdated configs or ACLs.
                 (following.refreshTime, following.configChanges) = (.zero, [:])
             }
             then(result)
@@ -92,7 +92,7 @@ extension MirrorCoordinator {
             // Fail if the configs of a new source topic cannot be read. Only an authorization error is tolerated.
             //
             // Skipping the topic would be unsafe, because a transaction may have written to both the new topic and a
-            // mirrored topic. A failover would ignore the skipped topic, and could keep only part of that transaction.
+            // mirrored topic. The cut would omit the skipped topic, and could split that transaction.
             if let name = new.first(where: {
                 found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
             }) {
@@ -136,9 +136,8 @@ extension MirrorCoordinator {
 
     /// Reads the source topics' current compaction configs, and adds them to `cut`.
     ///
-    /// `cut` is a metadata update that stores the mirror's progress. The update allows this cluster to compact more of
-    /// the mirrored records. The configs must be current by then, or compaction could remove records that the source
-    /// cluster keeps.
+    /// `cut` is a metadata update that stores a new cut. The update allows this cluster to compact more of the mirrored
+    /// records. The configs must be current by then, or compaction could remove records that the source cluster keeps.
     func addCompactionConfigs(
         to cut: ClusterMirrorChange, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<ClusterMirrorChange>
@@ -147,9 +146,9 @@ extension MirrorCoordinator {
         source.configs(of: topics, keys: MirrorPlanner.compactionConfigs) { result in
             then(
                 result.flatMap { found in
-                    // Ignore TOPIC_AUTHORIZATION_FAILED. The mirror must be able to save its progress (`cut`) even if
-                    // it is not authorized to read the topic configs. The mirror's periodic config check reports the
-                    // missing permission to the operator.
+                    // Ignore TOPIC_AUTHORIZATION_FAILED. The mirror must be able to store `cut` even if it is not
+                    // authorized to read the topic configs. The mirror's periodic config check reports the missing
+                    // permission to the operator.
                     if let problem = found.problem,
                         found.errors.values.contains(where: { $0 != .topicAuthorizationFailed })
                     {
@@ -308,8 +307,8 @@ extension MirrorCoordinator {
     /// last change, `then` receives the revision of the mirror's metadata.
     ///
     /// After a retriable error or a revision conflict, the method stops and passes the error to `then`. The caller must
-    /// then postpone computing where a failover would truncate the logs, because a remaining change may add a topic to
-    /// the mirror. Without that topic, a failover could keep only part of a transaction that wrote to several topics.
+    /// then postpone the next cut, because a remaining change may add a topic to the mirror. Without that topic, the
+    /// cut could split a transaction that wrote to several topics.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

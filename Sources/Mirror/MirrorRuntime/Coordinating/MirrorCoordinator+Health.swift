@@ -11,9 +11,8 @@ internal import ServerCore
 extension MirrorCoordinator {
     /// Returns the mirror's state for the health report. This method uses only local data.
     ///
-    /// The result includes each topic's `MirrorPhase`. It also shows the age of the recovery point, up to which a
-    /// failover would keep the records. Both values come from the current metadata and the clock, because cached
-    /// values could make a stuck `MirrorCoordinator` look healthy.
+    /// The result includes each topic's `MirrorPhase`. It also shows the age of the cut. Both values come from the
+    /// current metadata and the clock, because cached values could make a stuck `MirrorCoordinator` look healthy.
     ///
     /// - Parameter own: The copy progress of the mirrored partitions on this event loop.
     func healthData(with own: ClusterMirrorReport) -> MirrorHealthData.Progress? {

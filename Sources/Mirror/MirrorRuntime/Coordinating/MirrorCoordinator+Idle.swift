@@ -10,16 +10,13 @@ internal import Ports
 
 /// The checks that the mirror's coordinator runs while the source cluster is idle (decision 0520).
 ///
-/// The *failover offsets* are the offsets to which a failover would truncate the mirrored logs, so that no transaction
-/// is split. While the source cluster is active, the coordinator recomputes these offsets continually, which is
-/// expensive. While the source cluster is idle, the coordinator only checks that the stored offsets are still up to
-/// date.
+/// While the source cluster is active, the coordinator computes new cuts continually, which is expensive. While the
+/// source cluster is idle, the coordinator only checks that the stored cut is still up to date.
 extension MirrorCoordinator {
     /// Records that the mirrored logs are still up to date, if the source cluster is still idle. Otherwise, this method
     /// only clears `idleSource`.
     ///
-    /// The cluster metadata stores the offsets at which a failover would truncate the logs. It also stores the time up
-    /// to which the logs are known to be complete. This method advances only that time.
+    /// This method advances only the time of the stored cut.
     ///
     /// The source is idle if the mirror has fetched no change from the mirrored partitions or from the source's
     /// `__consumer_offsets`. This check needs no request to the source cluster.

@@ -18,8 +18,7 @@ internal import Telemetry
 ///
 /// - The first loop advances the state of each mirrored topic, for example through the steps of a failover. This loop
 ///   keeps working if the source cluster is unreachable.
-/// - The second loop copies new topics, configs and ACLs from the source cluster. It then computes the offsets at which
-///   a failover would end the mirrored logs.
+/// - The second loop copies new topics, configs and ACLs from the source cluster. It then computes a new cut.
 /// - The third loop compares each topic that has failed over with the same topic in the source cluster.
 final class MirrorCoordinator {
     private static let idleInterval = Duration.milliseconds(500)
@@ -45,42 +44,40 @@ final class MirrorCoordinator {
     var history = CutHistory()
     /// The time at which the mirror turns off request pipelining (`PipelinedReadings`).
     ///
-    /// The mirror polls the source cluster's high watermarks to infer the order of the source's transactions. A
-    /// consistent failover depends on that order. If the order is unclear, the mirror temporarily polls faster, by
-    /// sending each request without waiting for the previous response.
+    /// The mirror infers the order of the source's transactions from its readings. A consistent cut depends on that
+    /// order. If the order is unclear, the mirror temporarily takes readings faster, by sending each request without
+    /// waiting for the previous response.
     var overlapEndTime = Instant.zero
     var roundTrips = PipelinedReadings.RoundTrips()
-    /// The IDs of the source cluster's topics. The mirror updates this set just before it computes where a failover
-    /// would truncate the logs. A source topic with any other ID counts as newly created.
+    /// The IDs of the source cluster's topics. The mirror updates this set just before it computes a cut. A source
+    /// topic with any other ID counts as newly created.
     var knownTopicIDs: Set<TopicID> = []
     /// The result of the latest check of the former source cluster after a failover. It lists the failed-over topics
     /// that are still writable in the former source cluster, and the topics that have received new records there.
     var formerSource = MirrorPlanner.FormerSourceTopics()
     var probe = FormerSourceProbe()
     /// A snapshot of the source cluster's state, which the mirror uses to detect that the source is idle. While the
-    /// source still matches the snapshot, the mirror does not recompute the offsets at which a failover would truncate
-    /// the logs. Nil if the source may have changed since the snapshot.
+    /// source still matches the snapshot, the mirror computes no new cut. Nil if the source may have changed since the
+    /// snapshot.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
     /// The time of the next fallback update of the mirrored topics' log start offsets, or nil if no such update is
     /// scheduled.
     ///
-    /// The mirror normally updates the log start offsets each time it computes which records a failover would keep.
-    /// While that computation keeps failing, the mirror uses these fallback updates instead.
+    /// The mirror normally updates the log start offsets with each cut. While the cuts keep failing, the mirror uses
+    /// these fallback updates instead.
     var logStartTime: Instant?
-    /// The mirror's latest recovery point: a failover would keep all records that the source cluster committed up to
-    /// this time. A lagging topic can have an earlier recovery point.
+    /// The time of the mirror's latest cut. A lagging topic can have an older cut.
     ///
-    /// The cluster metadata also stores the recovery point, but the stored value can be older. While the source is
-    /// idle, the coordinator advances this property without writing every change to the metadata.
+    /// The cluster metadata also stores this time, but the stored value can be older. While the source is idle, the
+    /// coordinator advances this property without writing every change to the metadata.
     var confirmedCutTime = Timestamp.none
-    /// The reason why the planned failover (`--switch`) cannot finish yet, or nil.
+    /// The reason why the switch cannot finish yet, or nil.
     ///
-    /// The mirror's coordinator regularly stores the offsets at which a failover would truncate the mirrored logs. Each
-    /// time, it also updates this value.
+    /// The mirror's coordinator updates this value each time it stores a cut.
     var switchProblem: String?
-    /// The error from preparing the source cluster for a planned failover (`--switch`), or nil if there is no error.
-    /// The preparation makes the source topics read-only and reads their log end offsets.
+    /// The error from preparing the source cluster for a switch, or nil if there is no error. The preparation makes the
+    /// source topics read-only and reads their log end offsets.
     var fenceProblem: String?
     /// The latest reports from the destination cluster's brokers on the mirror's progress. `advance()` requests these
     /// reports.
@@ -316,9 +313,7 @@ final class MirrorCoordinator {
         }
     }
 
-    /// Reads the source cluster's metadata, and copies its new topics, configs and ACLs. Then tries to advance the
-    /// offsets at which a failover would truncate the mirrored logs. These offsets are chosen so that the truncation
-    /// splits no transaction.
+    /// Reads the source cluster's metadata, and copies its new topics, configs and ACLs. Then tries to advance the cut.
     private func readSource(_ planner: MirrorPlanner, roundStart start: Instant) {
         let mirror = planner.mirror
         let needsSource = mirror.topics.contains {
@@ -338,9 +333,9 @@ final class MirrorCoordinator {
             sourceFailure = result.error.map { ($0.description, sourceFailure?.since ?? start) }
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
-            // Make the source cluster's topics writable again after a planned failover was cancelled. If the request
-            // fails, skip this step until `retryTime`. A request that keeps failing would otherwise block the steps
-            // below, which keep the mirror ready for a failover.
+            // Make the source cluster's topics writable again after a switch was cancelled. If the request fails, skip
+            // this step until `retryTime`. A request that keeps failing would otherwise block the steps below, which
+            // keep the mirror ready for a failover.
             if mustUnfence, loop.now >= unfencing.retryTime {
                 return unfence(planner) { [self] error in
                     unfencing = (
@@ -394,8 +389,8 @@ final class MirrorCoordinator {
 
     /// Waits until `time`, and then calls `runRound()`.
     ///
-    /// The wait ends early if a planned failover (`--switch`) is running or being cancelled. Clients cannot write to
-    /// the source cluster's topics during these operations, so the operations must finish quickly.
+    /// The wait ends early if a switch is running or being cancelled. Clients cannot write to the source cluster's
+    /// topics during these operations, so the operations must finish quickly.
     private func runRound(at time: Instant) {
         let isUrgent = { [self] in
             manager.activeTopics.contains { _, state in

@@ -57,7 +57,7 @@ final class OffsetsReader {
     private var targets: [TopicPartition: Target] = [:]
     /// The point in time to which this reader must catch up, or nil if the reader has already caught up. To catch up,
     /// the reader must read everything that the source cluster wrote to `__consumer_offsets` before this time. Only
-    /// then does the mirror choose the group offsets for a failover.
+    /// then does the mirror choose the group offsets for a cut.
     ///
     /// The time stays fixed while the reader is behind. If the time kept advancing, a reader with a constant lag would
     /// never catch up.
@@ -113,9 +113,9 @@ final class OffsetsReader {
     /// there is no such partition. Ignores partitions that have been unreadable for
     /// `CutSelection.unreadableGracePeriod`.
     ///
-    /// The mirror waits for this reader to catch up before it chooses the consumer group offsets for a failover.
-    /// Otherwise the mirror could miss recent non-transactional offset commits, and consumers would resume from very
-    /// old offsets after the failover.
+    /// The mirror waits for this reader to catch up before it chooses the consumer group offsets for a cut. Otherwise
+    /// the mirror could miss recent non-transactional offset commits, and consumers would resume from very old offsets
+    /// after the failover.
     func findLaggingPartition() -> TopicPartition? {
         var failing: [TopicPartition: Instant] = [:]
         for (partition, target) in targets where target.problem != nil {

@@ -20,8 +20,7 @@ internal import ServerCore
 final class ReplicaCopy: CopyTarget {
     private static let deniedBackoff = Duration.seconds(2)
     /// The maximum number of bytes that `TombstoneCheck` reads from the local log for each Fetch response of the source
-    /// cluster. That check compares the two logs to find tombstones that the source removed before the mirror copied
-    /// them.
+    /// cluster.
     private static let checkBytesMax = 4 << 20
 
     let partition: Partition
@@ -34,7 +33,7 @@ final class ReplicaCopy: CopyTarget {
     /// The offset at which this object began to fetch the partition from the source cluster.
     private var start: Offset
     /// The offset up to which the local log matches the source cluster's log, or nil while that offset is unknown. The
-    /// value is set only in the phase `logAlignment`, in which the mirror compares the two logs.
+    /// value is set only in the phase `logAlignment`.
     private var sharedEnd: Offset?
     /// The local log end offset before the latest append. The mirror fetches from the source cluster again only when
     /// the local high watermark has reached this offset. This keeps the local leader at most two appends ahead of its
@@ -178,7 +177,7 @@ final class ReplicaCopy: CopyTarget {
     }
 
     /// True if this cluster has deleted unexpired records that the source cluster still has. To restore these records,
-    /// a failback (mirroring back to the original cluster) must copy the whole log again.
+    /// a failback must copy the whole log again.
     ///
     /// The deleted records preceded the oldest local batch, so they count as expired if that batch is past the
     /// retention time.
@@ -235,7 +234,6 @@ final class ReplicaCopy: CopyTarget {
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
         // Compare the local log with the source cluster's batches in `response`, in order to detect missed tombstones.
-        // The mirror misses a tombstone if compaction removes it from the source log before it is copied.
         //
         // `copy.check.position` is the next offset to compare. If that offset is below the local log start offset,
         // ignore this response. The next call of `append` advances `copy.check.position` to the log start offset.
@@ -342,9 +340,8 @@ final class ReplicaCopy: CopyTarget {
         // them. The mirror's `--start` command has already checked for such records, but it can miss them in two cases:
         //
         // - A producer wrote the records after the command's check.
-        // - A planned failover had moved the topic to the other cluster, but a producer still wrote to this cluster.
-        //   The command mistakes these records for transaction markers, because it expects no other writes after a
-        //   planned failover.
+        // - A switch had moved the topic to the other cluster, but a producer still wrote to this cluster. The command
+        //   mistakes these records for transaction markers, because it expects no other writes after a switch.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

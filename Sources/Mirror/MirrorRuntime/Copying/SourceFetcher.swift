@@ -18,11 +18,8 @@ protocol CopyTarget: AnyObject {
     /// The earliest time of the next fetch.
     var retryTime: Instant { get set }
     var gapRules: PartitionCopy.GapRules { get }
-    /// The offset from which the next fetch must reread the source cluster's log, or nil if the next fetch copies new
-    /// records.
-    ///
-    /// The source's compaction can remove a tombstone before the mirror has copied it. To detect this, the mirror
-    /// rereads the source's records and compares them with the local log (`TombstoneCheck`).
+    /// The offset from which the next fetch must reread the source cluster's log for a `TombstoneCheck`, or nil if the
+    /// next fetch copies new records.
     var checkOffset: Offset? { get }
 
     /// Returns true if this copy of the partition can accept more batches from the source cluster.

@@ -18,8 +18,8 @@ struct MirrorSource {
     static let controlTimeout = Duration.seconds(5)
     /// How long the mirror waits for an unresponsive source broker before it continues without that broker.
     ///
-    /// The mirror regularly queries the source brokers to compute which records a failover would keep. If a broker does
-    /// not respond within this time, the computation skips the partitions that the broker leads.
+    /// The mirror queries the source brokers in each attempt. If a broker does not respond within this time, the
+    /// attempt skips the partitions that the broker leads.
     private static let failureTimeout = Duration.seconds(10)
 
     let definition: ClusterMirrorDefinition
