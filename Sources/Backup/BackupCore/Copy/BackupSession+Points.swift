@@ -1,8 +1,7 @@
 package import Model
 
 extension BackupSession {
-    /// The state of one attempt to find the end offsets of a restore point. These offsets must form a `ConsistentCut`,
-    /// which splits no transaction.
+    /// The state of one attempt to find the cut of a restore point.
     struct Attempt {
         var readings = HighWatermarkReadings()
         /// True if this attempt to take a restore point must be abandoned, for example because a log was compacted or
@@ -10,9 +9,9 @@ extension BackupSession {
         var isInvalid = false
     }
 
-    /// The log end offsets and the committed group offsets of a proposed restore point. The backup has read the logs
-    /// from the partition leaders. It accepts the restore point only after all brokers have confirmed that these
-    /// leaders have not changed.
+    /// The cut and the committed group offsets of a proposed restore point. The backup has read the logs from the
+    /// partition leaders. It accepts the restore point only after all brokers have confirmed that these leaders have
+    /// not changed.
     package struct Candidate {
         fileprivate var cuts: [LogID: LogCut] = [:]
         fileprivate var groupOffsets: [GroupPartition: GroupOffset] = [:]
@@ -43,10 +42,10 @@ extension BackupSession {
         for partition in partitions { trackers[partition]?.releaseChanges() }
     }
 
-    /// Records the high watermarks of the partitions that the next restore point will include.
+    /// Records a reading of the partitions that the next restore point will include.
     ///
-    /// After `beginAttempt()`, the caller must first query the high watermarks and pass them to this method. Only then
-    /// is the caller allowed to fetch records.
+    /// After `beginAttempt()`, the caller must first take a reading and pass it to this method. Only then is the caller
+    /// allowed to fetch records.
     package mutating func receive(highWatermarks: [TopicPartition: Offset]) {
         for partition in includedPartitions {
             let position = trackers[partition]?.progress.position
@@ -67,15 +66,14 @@ extension BackupSession {
     ///
     /// The caller must perform these steps in order, and finish each step before it starts the next:
     ///
-    /// 1. Read the partitions' high watermarks.
+    /// 1. Take a reading.
     /// 2. Query the transaction coordinators, and pass the result to this method.
-    /// 3. Read the high watermarks again.
+    /// 3. Take another reading.
     package mutating func receive(producersWithoutPendingMarkers: Set<ProducerID>) {
         attempt?.readings.record(producersWithoutPendingMarkers: producersWithoutPendingMarkers)
     }
 
-    /// Searches for offsets at which a restore point can end the logs without splitting a transaction (see
-    /// `ConsistentCut`). Before calling this method, the caller must read the partitions' high watermarks, and then
+    /// Searches for the cut of a restore point. Before calling this method, the caller must take a reading, and then
     /// fetch each partition up to its high watermark.
     package func search(in topology: ClusterTopology) -> SearchResult {
         guard let attempt, !attempt.isInvalid else { return .invalid }
@@ -113,7 +111,7 @@ extension BackupSession {
     ///   - fetchedOffsets: The committed group offsets, as fetched from the group coordinators before the backup began
     ///     to compute `candidate`. These offsets are used only if `readsOffsetsTopic` is false.
     ///   - time: The time of the restore point. The restore point must contain no record that was written after `time`,
-    ///     so the caller must pass a time after its last read of the high watermarks.
+    ///     so the caller must pass a time after its last reading.
     ///   - interval: The configured time between two restore points. If much more time has passed since the previous
     ///     restore point, the backup records an outage.
     ///   - warnings: Messages for the user that apply only to this restore point.

@@ -9,15 +9,14 @@ internal import Records
 ///   later checks whether the leader can serve the range again.
 /// - A probe checks whether the leader still has the batches that were backed up earlier.
 extension BackupSession {
-    /// The maximum number of skipped offset ranges (gaps) that the backup records for one log. Beyond this limit, a new
-    /// gap is merged with the last gap.
+    /// The maximum number of gaps that the backup records for one log. Beyond this limit, a new gap is merged with the
+    /// last gap.
     static let gapsMax = 100
-    /// The backup periodically fetches the offsets that it has skipped as unreadable, to check whether the leader can
-    /// serve these offsets again. After this number of empty responses for one log, the backup postpones that check.
+    /// The backup periodically probes its gaps, to check whether the leader can serve these offsets again. After this
+    /// number of empty responses for one log, the backup postpones that check.
     private static let emptyResponsesMax = 4
 
-    /// The partitions in which the backup has skipped unreadable offsets above the log start offset, in ascending
-    /// order.
+    /// The partitions that have gaps above the log start offset, in ascending order.
     package var partitionsWithGaps: [TopicPartition] {
         state.gaps.isEmpty ? [] : partitions.filter { !gaps(of: $0).isEmpty }
     }
@@ -35,10 +34,10 @@ extension BackupSession {
 
     // MARK: Checks
 
-    /// Plans the test fetches that the backup sends in addition to its regular fetches. There are two kinds of test:
+    /// Plans the probes. There are two kinds of probe:
     ///
-    /// - If the backup has skipped unreadable offsets, a fetch tests whether these offsets have become readable.
-    /// - If the partition was backed up before, a fetch tests whether the leader still has the last batch of that
+    /// - If the log has a gap, a probe tests whether the gap has become readable.
+    /// - If the partition was backed up before, a probe tests whether the leader still has the last batch of that
     ///   backup.
     ///
     /// `highWatermarks` must have been read after the previous restore point (`previousPoint`) was taken.
@@ -51,10 +50,9 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // `gaps` has the offset ranges that the backup has skipped as unreadable. Test whether a range has
-                // become readable. If so, the backup copies the whole log again.
+                // Test whether a gap has become readable. If so, the backup copies the whole log again.
                 //
-                // Test only the first and the last offset of each range, because these two offsets are known to have
+                // Test only the first and the last offset of each gap, because these two offsets are known to have
                 // failed. An offset in the middle may have been readable all along. Testing such an offset would always
                 // succeed, and the backup would needlessly copy the log again after every test.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
@@ -89,8 +87,8 @@ extension BackupSession {
         }
     }
 
-    /// Selects the next probe to send. A probe is a fetch that only tests whether the leader has certain records. Call
-    /// this method only after the backup has copied the log up to its high watermark.
+    /// Selects the next probe to send. Call this method only after the backup has copied the log up to its high
+    /// watermark.
     ///
     /// An `earlierCopy` probe fetches the last batch of an earlier backup, to test whether the leader has lost that
     /// batch. The probe is skipped if the current backup ends with the same batch. The probe is postponed while the
@@ -108,9 +106,8 @@ extension BackupSession {
         }
     }
 
-    /// Handles the response to a probe. A probe is a fetch that checks what the leader has at some offset, instead of
-    /// copying the next records (see `LogProbes`). Returns false if the caller must read the log's start offset and
-    /// high watermark again before the next fetch.
+    /// Handles the response to a probe. Returns false if the caller must read the log's start offset and high watermark
+    /// again before the next fetch.
     ///
     /// - Parameter records: The returned records, or nil if the leader cannot serve the offset.
     mutating func receive(probed records: SharedBytes?, of fetch: Fetch, now: Timestamp)
@@ -146,12 +143,11 @@ extension BackupSession {
     /// Checks whether the source cluster has lost records of compacted partitions (docs/design/backup.md).
     ///
     /// A missing batch does not prove a loss in such a partition, because compaction also removes batches. The backup
-    /// therefore checks record keys. It stores a sample of the keys that it has copied (`KeySample`). When the backup
-    /// copies the partition again from the beginning, it expects to see these keys again. A missing key indicates a
-    /// loss.
+    /// therefore checks record keys. It stores a sample of the copied keys (`KeySample`). When the backup copies the
+    /// partition again from the beginning, it expects to see these keys again. A missing key indicates a loss.
     ///
-    /// Call this method only after the end offsets of the restore point are known. Before then, a key could be missing
-    /// only because its record has not been copied yet.
+    /// Call this method only after the cut of the restore point is known. Before then, a key could be missing only
+    /// because its record has not been copied yet.
     mutating func compareKeySamples(now: Timestamp) {
         for partition in includedPartitions {
             guard let id = logIDs[partition], let sample = state.keySamples[id],
@@ -242,9 +238,8 @@ extension BackupSession {
         guard let id = logIDs[partition],
             let read = try trackers[partition]?.read(SharedBytes(joining: replacement + [records]))
         else { return }
-        // The backup keeps a sample of record keys, and suspects data loss if one of these keys later disappears from
-        // the source. Discard the sample, because the skipped records in `gap` may have overwritten or deleted the
-        // sampled keys.
+        // Discard the key sample, because the skipped records in `gap` may have overwritten or deleted the sampled
+        // keys. The backup would wrongly suspect data loss if these keys disappeared from the source.
         state.keySamples[id] = nil
         store(read, of: partition, from: gap.lowerBound)
         var gaps = state.gaps[id] ?? []

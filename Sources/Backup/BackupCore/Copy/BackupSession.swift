@@ -1,14 +1,14 @@
 package import Bytes
 package import Model
 
-/// The state machine that writes one backup chain. A chain is a series of backup objects that holds a full copy of the
-/// cluster, followed by incremental changes. The session receives the brokers' responses, and produces these objects.
+/// The state machine that writes one backup chain. The session receives the brokers' responses, and produces the
+/// chain's objects.
 ///
 /// The session works in *rounds*. Each round produces one restore point, and has two phases:
 ///
 /// 1. The *copy pass* reads the high watermarks of all logs, and fetches each log up to its high watermark.
-/// 2. The *attempt* tries to find an end offset for each log, such that no transaction is split (a `ConsistentCut`). To
-/// do so, it reads all high watermarks several more times, and fetches each log up to the latest value.
+/// 2. The *attempt* tries to find a cut. To do so, it takes several readings, and fetches each log up to the latest
+/// reading.
 package struct BackupSession {
     /// The parameters of one partition in a Fetch request to the source cluster.
     package struct Fetch: Equatable, Sendable {
@@ -17,7 +17,7 @@ package struct BackupSession {
         package let lastFetchedEpoch: LeaderEpoch
         /// The epoch of the leader to which the fetch is sent.
         package let leaderEpoch: LeaderEpoch
-        /// True if the fetch inspects the leader's log (see `LogProbes`) instead of backing up the next records.
+        /// True if the fetch is a probe.
         var isProbe = false
 
         package init(
@@ -49,16 +49,14 @@ package struct BackupSession {
         case compactedAhead(TopicPartition)
         /// The leader could not serve these offsets, so the backup has skipped them.
         case recordsSkipped(TopicPartition, Range<Offset>)
-        /// The backup skipped some offsets earlier because the leader could not serve them. The leader can serve them
-        /// now, so the backup copies the partition again.
+        /// The leader can now serve the offsets of a gap, so the backup copies the partition again.
         case gapReadable(TopicPartition)
         /// The topic was deleted, no longer matches the topic filter, or the backup has lost the permission to read it.
         case topicRemoved(Identifier)
     }
 
-    /// The number of backup objects from one checkpoint to the next. A checkpoint is a backup object that stores the
-    /// whole `BackupState`. Loading the state starts at a checkpoint, so this interval limits how many objects must be
-    /// read.
+    /// The number of backup objects from one checkpoint to the next. Loading the state starts at a checkpoint, so this
+    /// interval limits how many objects must be read.
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
@@ -70,9 +68,8 @@ package struct BackupSession {
     /// temporarily without the backup noticing.
     private static let unobservedTimeMax = Duration.minutes(5)
 
-    /// The manifest (table of contents) of the newest object that the backup has written. The manifest's `chunks` list
-    /// is left empty here. Until the backup has written its first object, the value is a placeholder with the sequence
-    /// number -1.
+    /// The manifest of the newest object that the backup has written. The manifest's `chunks` list is left empty here.
+    /// Until the backup has written its first object, the value is a placeholder with the sequence number -1.
     package private(set) var head: ObjectManifest
     package var settings = ClusterSettings()
     /// The size in bytes of the batches that have been fetched but are not part of a backup object yet.
@@ -91,11 +88,10 @@ package struct BackupSession {
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
     /// The most recent restore point. The backup detects lost records by comparing each new restore point with it.
     ///
-    /// The caller sets the initial value. When a new backup chain (a full backup and its increments) begins, the caller
-    /// uses the last restore point of the previous chain.
+    /// The caller sets the initial value. When a new backup chain begins, the caller uses the last restore point of the
+    /// previous chain.
     package var previousPoint: WrittenPoint?
-    /// The number of the oldest backup chain (a full backup with its increments) that still exists. The backup's
-    /// history of outages and data losses (`BackupTimeline`) omits the events of older chains.
+    /// The number of the oldest backup chain that still exists. The timeline omits the events of older chains.
     package var oldestChain = Int64.max
     /// The time for which all fetches of an offset must fail before the backup skips that offset. This value is also
     /// the interval at which the backup checks whether the leader can serve the skipped offsets again.
@@ -268,7 +264,7 @@ package struct BackupSession {
     ///
     /// - It copies records up to `target`.
     /// - It checks whether the leader's log has been truncated.
-    /// - It tests whether the leader can serve a particular offset (see `LogProbes`).
+    /// - It is a probe.
     package func fetch(
         of partition: TopicPartition, upTo target: Offset, leaderEpoch: LeaderEpoch
     ) -> Fetch? {
@@ -428,8 +424,8 @@ package struct BackupSession {
         return lag >= retention || isBehind || hasPoint && lag >= Self.unobservedTimeMax
     }
 
-    /// Records that the backup has finished a round of fetching all logs, and is now up to date as of `start`. Sets
-    /// `isBehind` for each log that the backup could not read in this round.
+    /// Records that the backup has finished a copy pass, and is now up to date as of `start`. Sets `isBehind` for each
+    /// log that the backup could not read in this pass.
     package mutating func completePass(startedAt start: Timestamp) {
         state.caughtUpTime = start
         for partition in partitions {

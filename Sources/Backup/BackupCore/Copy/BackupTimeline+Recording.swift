@@ -15,12 +15,11 @@ extension BackupTimeline {
     /// The suffix of the topics in which a Streams application deletes each record after it has processed the record.
     private static let repartitionSuffix = "-repartition"
 
-    /// Creates the backup's event history, such as outages and data losses, as of the restore point `new`. The history
-    /// consists of the events in `old`, plus the events found by comparing `new` with `old`.
+    /// Creates the timeline as of the restore point `new`. The timeline consists of the events in `old`, plus the
+    /// events found by comparing `new` with `old`.
     ///
     /// - Parameters:
-    ///   - old: The previous restore point, or nil if `new` is the first. `old` can belong to an earlier backup chain
-    ///     (a full backup and its increments).
+    ///   - old: The previous restore point, or nil if `new` is the first. `old` can belong to an earlier backup chain.
     ///   - interval: The configured time between two restore points.
     ///   - comparison: The result of comparing the partitions in `new` with their earlier backups.
     ///   - oldestChain: The number of the oldest backup chain that still exists.
@@ -142,15 +141,15 @@ extension BackupTimeline {
         }
     }
 
-    /// Merges the events for repeated record deletions in a topic, so that they do not fill the backup's event history
-    /// (`BackupTimeline`). Returns the events that the caller must add to that history.
+    /// Merges the events for repeated record deletions in a topic, so that they do not fill the timeline. Returns the
+    /// events that the caller must add to the timeline.
     ///
     /// A new event is merged with an old event that has the same topic and the same kind:
     ///
     /// - `shortened` (records deleted by retention): only the event with more deleted offsets is kept.
     /// - `deletedEarly` (records deleted before they expired): the new event replaces the old event. The two counts of
     ///   deleted offsets are added up, unless the old event's records would have expired by now. Both events must be in
-    ///   the same backup chain (a full backup and its increments).
+    ///   the same backup chain.
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {

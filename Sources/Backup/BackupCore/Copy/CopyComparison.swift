@@ -78,9 +78,9 @@ struct CopyComparison {
         // A lower end offset in the restore point `new` indicates lost records only if `new` has more recent data than
         // the restore point `old`. `isLater` is true if `new` is certain to be more recent.
         //
-        // That is always the case within one backup chain (a full backup and its increments). Different chains can
-        // overlap in time, because the old chain continues during the new chain's full backup. For different chains,
-        // check that the new chain started to copy the partition after `old` was taken.
+        // That is always the case within one backup chain. Different chains can overlap in time, because the old chain
+        // continues during the new chain's full backup. For different chains, check that the new chain started to copy
+        // the partition after `old` was taken.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {

@@ -3,14 +3,13 @@ internal import Model
 /// The state of the probes of one log. A probe is a fetch with which the backup examines the leader's log at some
 /// offset, instead of copying the next records.
 struct LogProbes {
-    /// A test fetch that checks whether the leader can serve a certain offset. The backup runs these tests after it has
+    /// A probe that checks whether the leader can serve a certain offset. The backup runs these probes after it has
     /// copied the log up to the high watermark.
     enum Check {
         /// Tests whether the leader still has `lastBatch`. The backup has copied this partition before, and that
         /// earlier copy ended with `lastBatch` (docs/design/backup.md).
         case earlierCopy(EarlierCopy, lastBatch: BatchFingerprint)
-        /// Tests whether an offset has become readable (docs/design/backup.md). The backup skipped the given range
-        /// earlier because the leader could not serve it. `at` is the offset to test in that range.
+        /// Tests whether the offset `at` in the given gap has become readable (docs/design/backup.md).
         case gap(Range<Offset>, at: Offset)
 
         var offset: Offset {
@@ -23,17 +22,16 @@ struct LogProbes {
 
     /// The high watermark up to which the backup is currently copying the log.
     var highWatermark = Offset.zero
-    /// The test fetches that the backup still has to complete. Each fetch tests one of two things:
+    /// The probes that the backup still has to complete. Each probe tests one of two things:
     ///
     /// - Whether the leader still has a batch that the backup copied earlier.
-    /// - Whether previously unreadable offsets have become readable.
+    /// - Whether a gap has become readable.
     var checks: [Check] = []
-    /// The number of empty fetch responses during retries of unreadable offsets.
+    /// The number of empty fetch responses to the probes of gaps.
     ///
-    /// The backup skips offsets that the leader cannot serve, and retries them later. After a few empty responses, the
-    /// backup postpones the remaining retries. `planChecks` resets the count to zero.
+    /// After a few empty responses, the backup postpones the remaining probes. `planChecks` resets the count to zero.
     var emptyResponseCount = 0
-    /// The time at which the backup last retried the offsets that it had skipped as unreadable.
+    /// The time at which the backup last probed the log's gaps.
     var gapCheckTime: Timestamp?
     /// The offset at which the backup has most recently failed to fetch records. `since` is the time of the first
     /// failure at that offset.
@@ -43,9 +41,9 @@ struct LogProbes {
     var search: GapSearch?
 }
 
-/// The search for the first readable offset after a range of offsets that the leader cannot serve (a gap). The search
-/// fetches at 1, 2, 4, 8, ... offsets after the start of the gap, until a fetch succeeds. It then runs a binary search
-/// between the last failed offset and the successful offset.
+/// The search for the first readable offset after a gap. The search fetches at 1, 2, 4, 8, ... offsets after the start
+/// of the gap, until a fetch succeeds. It then runs a binary search between the last failed offset and the successful
+/// offset.
 struct GapSearch {
     private let start: Offset
     private let end: Offset

@@ -69,8 +69,7 @@ package struct LogTracker {
     var emptyLog: EmptyLog?
     var probes = LogProbes()
     /// The transactions that have ended since the backup began to create the current restore point. `ConsistentCut`
-    /// uses this list to choose the restore point's end offsets, so that each transaction is restored either completely
-    /// or not at all.
+    /// uses this list to choose the restore point's cut.
     private var endedTransactions: [TransactionPart] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -140,16 +139,15 @@ package struct LogTracker {
     /// Makes the tracker buffer the offset commits and the ended transactions that it reads. The tracker applies them
     /// to the backed-up consumer group offsets only when `releaseChanges()` is called.
     ///
-    /// Call this method before choosing where each log ends in a restore point (`ConsistentCut`). The buffering lets
-    /// the restore point exclude the commits and transactions that lie beyond the chosen log ends.
+    /// Call this method before choosing the cut of a restore point. The buffering lets the restore point exclude the
+    /// commits and transactions that lie beyond the cut.
     package mutating func holdChanges() { isHolding = true }
 
     /// Resumes the updates of the backed-up consumer group offsets, which `holdChanges()` has paused. Applies the
     /// offset commits that arrived during the pause, and clears the list of ended transactions.
     ///
-    /// Call this method after the end offsets of a restore point have been chosen (`ConsistentCut`). Until then, the
-    /// restore point may still have to exclude some of these commits. Later restore points always include these
-    /// commits.
+    /// Call this method after the cut of a restore point has been chosen. Until then, the restore point may still have
+    /// to exclude some of these commits. Later restore points always include these commits.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(

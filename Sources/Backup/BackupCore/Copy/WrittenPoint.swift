@@ -19,7 +19,7 @@ package struct WrittenPoint: Sendable {
         self.state = state
     }
 
-    /// The numbers of the older backup chains that must not be deleted. A chain is a full backup and its increments.
+    /// The numbers of the older backup chains that must not be deleted.
     ///
     /// If the backup could not read some records from the cluster, these records are missing from this restore point.
     /// An older chain must be kept if it still contains such records.
@@ -52,8 +52,7 @@ package struct WrittenPoint: Sendable {
     /// - Parameters:
     ///   - id: The ID of the partition's copy in this restore point.
     ///   - successor: The ID of the partition's copy in the next restore point.
-    ///   - next: The number of the next restore point's backup chain (a full backup and its increments). A new chain
-    ///     always makes a new copy.
+    ///   - next: The number of the next restore point's backup chain. A new chain always makes a new copy.
     func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }

@@ -1,8 +1,7 @@
 internal import Bytes
 package import Model
 
-/// The identifier of one copy of a partition's log in a backup. The identifier is unique within a full backup and its
-/// increments.
+/// The identifier of one copy of a partition's log in a backup. The identifier is unique within a backup chain.
 ///
 /// If the topic is recreated or the log is truncated, the backup copies the partition again under a new identifier.
 package struct LogID: Hashable, Comparable, Sendable {
@@ -157,8 +156,7 @@ extension LogProgress: BackupCodable {
     }
 }
 
-/// The backup encoding of a `TransactionPart`, which describes what one transaction has written to one partition. The
-/// encoding omits two fields:
+/// The backup encoding of a `TransactionPart`. The encoding omits two fields:
 ///
 /// - The transaction marker. The backup stores only open transactions, which have no marker yet.
 /// - The committed group offsets. They occur only in `__consumer_offsets`, and the backup stores no transactions for

@@ -4,9 +4,8 @@ package import Model
 /// The state that a backup had when it wrote a particular backup object. If that object contains a restore point, the
 /// state describes the cluster at that restore point.
 ///
-/// A backup writes a sequence of objects, which begins with a full copy of the cluster and continues with increments.
-/// Most objects store only how the state has changed since the previous object. A checkpoint object stores the whole
-/// state.
+/// Most backup objects store only how the state has changed since the previous object. A *checkpoint* is a backup
+/// object that stores the whole state.
 package struct BackupState: Equatable, Sendable {
     package internal(set) var logs: [LogID: ArchivedLog] = [:]
     package internal(set) var cuts: [LogID: LogCut] = [:]
@@ -27,8 +26,7 @@ package struct BackupState: Equatable, Sendable {
     /// The time up to which the backup has caught up. The backup contains every record that was committed before this
     /// time, except in the logs that it could not read.
     ///
-    /// The backup works in rounds, and each round fetches all logs up to their high watermarks. This value is the start
-    /// time of the last completed round.
+    /// This value is the start time of the last completed copy pass.
     var caughtUpTime = Timestamp.none
     package internal(set) var timeline = BackupTimeline()
     /// The partitions that the backup could not read when it took the restore point.
@@ -49,16 +47,16 @@ package struct BackupState: Equatable, Sendable {
     /// For each log, the start of the newest contiguous range of backed-up offsets. The range ends with the last
     /// backed-up batch.
     var copyStarts: [LogID: Offset] = [:]
-    /// For each log, the offset ranges that the backup has skipped because the leader could not serve them. The backup
-    /// fills these ranges with empty batches and abort markers, so that the stored offsets stay contiguous.
+    /// The gaps of each log. The backup fills the gaps with empty batches and abort markers, so that the stored offsets
+    /// stay contiguous.
     var gaps: [LogID: [Range<Offset>]] = [:]
     /// Summaries of what the backup has stored earlier for each log's partition.
     ///
     /// The backup sometimes copies a partition again. It then compares the new copy with these summaries, to detect
     /// records that the source cluster has lost. A summary is removed after that comparison.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
-    /// A sample of the most recently written record keys of each compacted log. If the backup copies the partition
-    /// again and a sampled key is missing, the source cluster may have lost records.
+    /// The key sample of each compacted log. If the backup copies the partition again and a sampled key is missing, the
+    /// source cluster may have lost records.
     var keySamples: [LogID: KeySample] = [:]
 
     package init() {}

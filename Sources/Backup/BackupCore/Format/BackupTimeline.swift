@@ -7,8 +7,8 @@ package import Model
 /// The timeline is stored in the `BackupState`, so a reader can find earlier data losses without loading the earlier
 /// restore points.
 ///
-/// The timeline continues across full backups. The first restore point of a new full backup inherits the events from
-/// the older backups that still exist.
+/// The timeline continues across backup chains. The first restore point of a new chain inherits the events from the
+/// older chains that still exist.
 package struct BackupTimeline: Equatable, Sendable {
     /// An event between two consecutive restore points.
     package struct Event: Equatable, Sendable {
@@ -35,8 +35,7 @@ package struct BackupTimeline: Equatable, Sendable {
         }
 
         package let kind: Kind
-        /// The number of the backup chain (a full backup and its increments) that contains the last restore point
-        /// before the event.
+        /// The number of the backup chain that contains the last restore point before the event.
         var chain: Int64
         /// The event happened between the times `before` and `after`. For most events, these are the times of two
         /// restore points. For the events `outage` and `clockSetBack`, these are the readings of the backup's wall

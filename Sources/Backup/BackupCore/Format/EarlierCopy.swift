@@ -5,14 +5,13 @@ internal import Model
 ///
 /// The backup process sometimes copies a partition again, for example for each new full backup. It then compares the
 /// new copy with the earlier copy. Until that comparison is done, the process keeps this description and the earlier
-/// copy's backup chain (a full backup and its increments).
+/// copy's backup chain.
 struct EarlierCopy: Equatable, Sendable {
     let chain: Int64
     /// The time of the last restore point that uses this earlier backup of the partition.
     let time: Timestamp
     var offsets: Range<Offset>
-    /// The offset ranges that are missing from this copy of the partition. The backup skipped these ranges because the
-    /// partition's leader could not serve them.
+    /// The gaps of this copy of the partition.
     let gaps: [Range<Offset>]
     let lastBatch: BatchFingerprint?
     let summary: RetentionSummary
@@ -28,8 +27,7 @@ struct EarlierCopy: Equatable, Sendable {
 }
 
 extension BackupState {
-    /// Returns the ranges within `offsets` that the backup has skipped in a log, because the leader could not serve
-    /// them.
+    /// Returns the gaps of a log within `offsets`.
     func gaps(of log: LogID, within offsets: Range<Offset>) -> [Range<Offset>] {
         (gaps[log] ?? []).map { $0.clamped(to: offsets) }.filter { !$0.isEmpty }
     }

@@ -129,7 +129,7 @@ package struct ObjectCodec: Sendable {
         return manifest
     }
 
-    /// Verifies and decrypts the chunks of record batches that have the given indexes in `manifest`.
+    /// Verifies and decrypts the chunks that have the given indexes in `manifest`.
     ///
     /// - Parameters:
     ///   - start: The first bytes of the backup object, at least `prefixSize` bytes.

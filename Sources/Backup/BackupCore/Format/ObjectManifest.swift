@@ -20,13 +20,12 @@ package struct ObjectManifest: Equatable, Sendable {
     package let chainID: UUID
     /// The ID of the source cluster.
     package let clusterID: String
-    /// The sequence number of the newest checkpoint at or before this object. A checkpoint is an object that stores the
-    /// whole `BackupState`.
+    /// The sequence number of the newest checkpoint at or before this object.
     package internal(set) var checkpointSequence: Int64 = 0
     /// The time of the backup chain's first restore point, or `.none`.
     package internal(set) var firstPointTime = Timestamp.none
     /// The time of the newest restore point in this backup object or in an earlier object, or `.none` if there is no
-    /// such restore point. Restore point times always increase within a backup chain (a full copy and its increments).
+    /// such restore point. Restore point times always increase within a backup chain.
     package internal(set) var newestPointTime = Timestamp.none
     /// The sequence number of the backup object that has the newest restore point, or -1 if the backup chain has no
     /// restore point yet.
@@ -38,10 +37,10 @@ package struct ObjectManifest: Equatable, Sendable {
     /// be earlier than `newestPointTime`, which never decreases.
     package internal(set) var newestClockTime = Timestamp.none
     /// The sequence number of the first backup object that completed a restore point after the wall clock was last set
-    /// back. The value is -1 if the clock has not been set back since this series of backup objects began.
+    /// back. The value is -1 if the clock has not been set back since this backup chain began.
     package internal(set) var clockSetBackSequence: Int64 = -1
-    /// A spare copy of the previous backup object's manifest (table of contents). The copy omits the sizes and
-    /// checksums of the record data. The value is empty in the first object of a backup chain.
+    /// A spare copy of the previous backup object's manifest. The copy omits the sizes and checksums of the record
+    /// data. The value is empty in the first object of a backup chain.
     ///
     /// Each manifest stores changes to the `BackupState`. If the previous object is lost, this copy still provides that
     /// object's changes.
@@ -52,11 +51,10 @@ package struct ObjectManifest: Equatable, Sendable {
     /// True if this backup object completes a restore point.
     package var hasPoint: Bool { newestPointSequence == name.sequence }
 
-    /// Encodes a spare copy of this manifest. A manifest is the table of contents of one backup object. The next backup
-    /// object stores the copy (`previousCopy`), so that the table of contents survives the loss of this object.
+    /// Encodes a spare copy of this manifest. The next backup object stores the copy (`previousCopy`), so that the
+    /// manifest survives the loss of this object.
     ///
-    /// A manifest lists chunks, which are runs of record batches from one log. The copy omits the chunks' sizes and
-    /// checksums.
+    /// The copy omits the chunks' sizes and checksums.
     ///
     /// - Parameter unlisted: Chunks of this backup object that have not been added to `chunks` yet. The copy lists
     ///   these chunks too.
@@ -70,8 +68,8 @@ package struct ObjectManifest: Equatable, Sendable {
         return writer.finish()
     }
 
-    /// Decodes the spare copy of the previous backup object's manifest (table of contents). This manifest embeds that
-    /// copy in case the previous object is lost. Returns nil if no copy is embedded.
+    /// Decodes the spare copy of the previous backup object's manifest. This manifest embeds that copy in case the
+    /// previous object is lost. Returns nil if no copy is embedded.
     package func previous() throws(BackupError) -> ObjectManifest? {
         guard !previousCopy.isEmpty else { return nil }
         var reader = ByteReader(previousCopy)
@@ -80,8 +78,8 @@ package struct ObjectManifest: Equatable, Sendable {
         }
     }
 
-    /// Plans the requests that read the selected chunks from the backup object. A chunk is a run of record batches from
-    /// one log. Each request reads one byte range, which can cover several chunks.
+    /// Plans the requests that read the selected chunks from the backup object. Each request reads one byte range,
+    /// which can cover several chunks.
     ///
     /// - Parameters:
     ///   - manifestEnd: The byte position of the first chunk in the object.

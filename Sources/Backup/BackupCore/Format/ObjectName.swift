@@ -1,7 +1,7 @@
 /// The name of an object in a backup location, such as `chain-000001/000000000042`.
 ///
-/// A chain is a full copy of the cluster followed by increments. Its objects are numbered from 0 without gaps, and
-/// each object depends only on the objects before it in the same chain.
+/// A *backup chain* is a full copy of the cluster followed by increments. Its objects are numbered from 0 without gaps,
+/// and each object depends only on the objects before it in the same chain.
 package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
     /// The prefix of all keys of a backup.
     package static let keyPrefix = "chain-"
@@ -44,29 +44,26 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
 /// backup chain and the object that holds the chain's newest restore point. If someone deletes the last objects of the
 /// chain, the end pointer reveals that these objects are missing.
 extension ObjectName {
-    /// The key prefix of all end pointers. An end pointer is a small object that names a backup chain's newest restore
-    /// point.
+    /// The key prefix of all end pointers.
     ///
     /// This prefix sorts before `keyPrefix`, so a tool that copies the bucket in key order copies the end pointers
     /// first. An interrupted copy can then be detected, because an end pointer names an object that the copy lacks.
     package static let endPointerPrefix = "backup-end-"
 
-    /// Parses the key of a `backup-end-*` object, or returns nil for any other key. Such a key identifies the backup
-    /// object that contains the newest restore point. The result is the name of that backup object.
+    /// Parses the key of an end pointer, or returns nil for any other key. The result is the name of the backup object
+    /// to which the pointer refers.
     package init?(endPointerKey key: String) {
         let numbers = key.dropFirst(Self.endPointerPrefix.count).split(separator: "-")
         self.init(key: Self.keyPrefix + numbers.joined(separator: "/"))
         guard endPointerKey == key else { return nil }
     }
 
-    /// The key prefix of the end pointers of this object's backup chain. An end pointer is a small object that names
-    /// the chain's newest restore point.
+    /// The key prefix of the end pointers of this object's backup chain.
     package var endPointerPrefixOfChain: String {
         "\(Self.endPointerPrefix)\(Self.padded(chain, Self.chainWidth))-"
     }
 
-    /// The key of the end pointer that refers to this backup object. An end pointer is a small, separate object in the
-    /// object store. It records which object of a backup chain contains the newest restore point.
+    /// The key of the end pointer that refers to this backup object.
     package var endPointerKey: String {
         endPointerPrefixOfChain + Self.padded(sequence, Self.sequenceWidth)
     }

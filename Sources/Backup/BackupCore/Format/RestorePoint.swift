@@ -73,7 +73,7 @@ package struct RestorePoint: Sendable {
 
 extension BackupState {
     /// The partitions of each topic, sorted by partition number. Use this property only on the state of a restore
-    /// point, which is a point in time to which the backup can be restored.
+    /// point.
     var partitionsByTopic: [Identifier: [RestorePoint.Partition]] {
         let partitions = logs.sorted { $0.value.partition < $1.value.partition }.compactMap {
             id, log in

@@ -2,8 +2,7 @@ internal import Bytes
 package import Model
 internal import Records
 
-/// Verifies a backup chain (a full backup and its increments). The stored record batches must be valid, and must cover
-/// all offsets of every restore point.
+/// Verifies a backup chain. The stored record batches must be valid, and must cover all offsets of every restore point.
 package struct OffsetCoverage: Sendable {
     /// The offsets that retention removed from the source cluster before the backup could copy them.
     package private(set) var missed: [(partition: TopicPartition, offsets: Range<Offset>)] = []
@@ -12,7 +11,7 @@ package struct OffsetCoverage: Sendable {
     /// For each log, the contiguous range of offsets that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
     /// True if `state` reflects all backup objects that have been processed so far. Skipping an unreadable object sets
-    /// the value to false. The value becomes true again at the next object that stores the whole `BackupState`.
+    /// the value to false. The value becomes true again at the next checkpoint.
     package private(set) var hasState = false
     private var hasSkipped = false
 
@@ -20,26 +19,24 @@ package struct OffsetCoverage: Sendable {
 
     /// Returns the sequence number of the backup object at which a check for missing offsets must start.
     ///
-    /// A check must start at a *checkpoint*, which is a backup object that stores the whole `BackupState`. The result
-    /// is the last checkpoint before `sequence`, or 0 if `sequence` is 0. Pass all objects from that checkpoint through
-    /// `sequence` to the `check` method.
+    /// A check must start at a checkpoint. The result is the last checkpoint before `sequence`, or 0 if `sequence`
+    /// is 0. Pass all objects from that checkpoint through `sequence` to the `check` method.
     ///
     /// - Parameter sequence: The sequence number of the backup object that the caller wants to check.
     package static func checkpoint(before sequence: Int64) -> Int64 {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }
 
-    /// Skips a backup object whose manifest (table of contents) is unreadable. The check for missing offsets then
-    /// pauses until it reaches an object that stores a complete `BackupState`.
+    /// Skips a backup object whose manifest is unreadable. The check for missing offsets then pauses until it reaches a
+    /// checkpoint.
     package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
 
-    /// Checks that a backup object continues each log without missing offsets. A backup is a sequence of objects in an
-    /// object store, and the caller must pass the objects in order.
+    /// Checks that a backup object continues each log without missing offsets. The caller must pass the objects in
+    /// order.
     ///
-    /// The caller must start with a checkpoint, which is an object that stores the whole `BackupState`. This method
-    /// assumes that the backup is complete up to that checkpoint.
+    /// The caller must start with a checkpoint. This method assumes that the backup is complete up to that checkpoint.
     ///
-    /// - Parameter manifest: The object's table of contents, which lists the offset ranges in the object.
+    /// - Parameter manifest: The object's manifest.
     /// - Parameter chunks: Record batches that the caller has read from the object. This method also validates each of
     ///   these batches.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)

@@ -6,7 +6,7 @@ package struct ObjectDamage: Sendable {
     package let object: ObjectName
     package let error: BackupError
     /// The IDs of the partition logs that are affected by the damage, because their record batches were in the
-    /// unreadable part of the backup object. The value is nil if the object's table of contents is unavailable.
+    /// unreadable part of the backup object. The value is nil if the object's manifest is unavailable.
     let logs: Set<LogID>?
     /// The topics that had record batches in the unreadable part of the backup object, in ascending order. The value is
     /// nil if these topics are unknown.
@@ -18,8 +18,7 @@ package struct ObjectDamage: Sendable {
     /// Creates the description of a backup object that is missing or corrupt.
     ///
     /// - Parameters:
-    ///   - chunks: The unreadable parts of the object. Each chunk holds record batches of one log. Pass nil if the
-    ///     object's table of contents (its manifest) is unavailable.
+    ///   - chunks: The unreadable chunks of the object. Pass nil if the object's manifest is unavailable.
     ///   - state: The state of the backup just after the object was written, or nil if that state is unknown.
     package init(
         _ object: ObjectName, _ error: BackupError, chunks: [ObjectManifest.Chunk]? = nil,
@@ -124,9 +123,8 @@ package struct RestoreSelection: Sendable {
 
     package mutating func receive(_ damage: ObjectDamage) { damages.append(damage) }
 
-    /// Records that the restore has read `chunks` from the next backup object. A chunk is a run of consecutive record
-    /// batches of one log. Returns the offset ranges that are missing before these chunks because backup objects are
-    /// damaged.
+    /// Records that the restore has read `chunks` from the next backup object. Returns the offset ranges that are
+    /// missing before these chunks because backup objects are damaged.
     ///
     /// - Parameter isLast: True if `object` is the last backup object of the restore point. The result then also
     ///   includes the offsets that are missing at the ends of the logs.

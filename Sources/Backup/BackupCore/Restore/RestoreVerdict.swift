@@ -23,7 +23,7 @@ package struct RestoreVerdict: Sendable {
         package fileprivate(set) var offsetCount: Int64
     }
 
-    /// Offsets that the backup has skipped, because the source cluster could not serve them.
+    /// A gap in the backup of one partition.
     package struct Gap: Sendable {
         package let partition: TopicPartition
         package let offsets: Range<Offset>
@@ -52,8 +52,7 @@ package struct RestoreVerdict: Sendable {
     /// The topics that the restore creates. Each topic's `offsetCount` counts all of its offsets, even the offsets that
     /// are missing from the backup (`gaps` and `lostRanges`).
     private let wholeTopics: [Topic]
-    /// The offset ranges that the backup has skipped because the source cluster could not serve them, in ascending
-    /// order.
+    /// The gaps, in ascending order.
     package let gaps: [Gap]
     /// The events in which the source cluster lost records before the restore point, oldest first. The operator must
     /// accept each loss with `--accept-loss` before a restore.
@@ -77,7 +76,7 @@ package struct RestoreVerdict: Sendable {
     /// with `--accept-loss`.
     ///
     /// The list can contain an empty name, which stands for old losses in unknown topics. The backup drops the details
-    /// of old losses when its event history (`BackupTimeline`) reaches its size limit.
+    /// of old losses when its timeline reaches its size limit.
     package var topicsWithLosses: [Identifier] {
         let unread = unreadPartitions.filter { !$0.unread.wasEmpty }.map(\.partition.topic)
         let selected = unread.filter { selection?.contains($0) ?? true }

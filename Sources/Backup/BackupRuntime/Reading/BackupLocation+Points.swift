@@ -28,9 +28,8 @@ package struct ChainReport: Sendable {
 extension BackupLocation {
     /// Rebuilds the backup's state at the time of one backup object. `manifest` is the manifest of that object.
     ///
-    /// The method starts at the nearest checkpoint, which is an object that stores the whole state. It then applies the
-    /// changes from the manifests of the following objects. If the method succeeds despite damaged objects, `damage`
-    /// describes the first damaged object.
+    /// The method starts at the nearest checkpoint. It then applies the changes from the manifests of the following
+    /// objects. If the method succeeds despite damaged objects, `damage` describes the first damaged object.
     func state(
         after manifest: ObjectManifest, of chain: ChainListing,
         then: @escaping Completion<(state: BackupState, damage: ObjectDamage?)>
@@ -108,7 +107,7 @@ extension BackupLocation {
     }
 
     /// Finds the newest restore point at or before `time`. The method searches `chains` recursively, from newest to
-    /// oldest. Each chain is a full backup with its increments.
+    /// oldest.
     ///
     /// - Parameters:
     ///   - laterPoint: The time of the oldest restore point that the search has seen so far, or nil.
@@ -236,9 +235,8 @@ extension BackupLocation {
     private static let linearStepsMax = 16
 
     /// Finds the time of the newest restore point that was written before the backup object `name`. The search starts
-    /// in the backup chain (sequence of objects) that contains `name`, and continues in earlier chains. If an object is
-    /// missing from a chain, the later restore points of that chain are ignored. `then` receives `.none` if no restore
-    /// point is found.
+    /// in the backup chain that contains `name`, and continues in earlier chains. If an object is missing from a chain,
+    /// the later restore points of that chain are ignored. `then` receives `.none` if no restore point is found.
     func nearestPoint(before name: ObjectName, then: @escaping Completion<Timestamp>) {
         func examine(_ chains: ArraySlice<ChainListing>) {
             guard let chain = chains.last else { return then(.success(.none)) }

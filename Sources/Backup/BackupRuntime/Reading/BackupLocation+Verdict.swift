@@ -6,8 +6,7 @@ internal import TextFormats
 extension RestoreVerdict {
     /// Predicts the result of restoring `source`, and adds a warning if the backup chain has no end pointer.
     ///
-    /// An end pointer is a small object that names the chain's newest restore point. Without that object, the restore
-    /// cannot detect that the newest restore points have been removed.
+    /// Without an end pointer, the restore cannot detect that the newest restore points have been removed.
     package init(
         _ source: LocatedPoint, topics selection: Set<Identifier>? = nil, now: Timestamp? = nil
     ) {

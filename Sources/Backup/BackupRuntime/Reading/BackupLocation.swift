@@ -6,18 +6,16 @@ package import Ports
 /// The objects of one backup chain, according to a listing of the store.
 package struct ChainListing: Sendable {
     package let number: Int64
-    /// The sequence numbers of the objects in this backup chain (a full backup and its increments), in ascending order.
+    /// The sequence numbers of the objects in this backup chain, in ascending order.
     ///
-    /// The last number can belong to a lost object. That happens if the chain's `backup-end-*` marker points past the
-    /// last object that still exists. The number is included so that readers try to load the lost object and report it
-    /// as missing.
+    /// The last number can belong to a lost object. That happens if the chain's end pointer points past the last object
+    /// that still exists. The number is included so that readers try to load the lost object and report it as missing.
     package fileprivate(set) var sequences: [Int64] = []
     /// The size in bytes of each backup object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first backup object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
-    /// The targets of the `backup-end-*` objects, in ascending order. A `backup-end-*` object is a small pointer to the
-    /// backup object that held the newest restore point when the pointer was written.
+    /// The targets of the end pointers, in ascending order.
     fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }
@@ -42,17 +40,15 @@ package struct ChainListing: Sendable {
     }
 }
 
-/// The parts of a backup object that have been read into memory: the manifest (the object's table of contents), and the
-/// requested chunks of record batches.
+/// The parts of a backup object that have been read into memory: the manifest and the requested chunks.
 package struct LoadedObject: Sendable {
     package let manifest: ObjectManifest
     package fileprivate(set) var chunks: [LogChunk] = []
-    /// Maps the index of each corrupt chunk of record batches to its error. Only the requested chunks are checked. A
-    /// corrupt chunk does not appear in `chunks`.
+    /// Maps the index of each corrupt chunk to its error. Only the requested chunks are checked. A corrupt chunk does
+    /// not appear in `chunks`.
     fileprivate(set) var corruptChunks: [Int: BackupError] = [:]
 
-    /// The error for the first corrupt chunk of record batches in this backup object, or nil if all requested chunks
-    /// are intact.
+    /// The error for the first corrupt chunk in this backup object, or nil if all requested chunks are intact.
     var damage: BackupError? { corruptChunks.min { $0.key < $1.key }?.value }
 }
 
@@ -125,15 +121,14 @@ package struct BackupLocation: Sendable {
         return BackupError("A request to \(url) failed: \(cause) \(remedy)")
     }
 
-    /// Lists the backup chains in ascending order. A chain is a full backup and its increments.
+    /// Lists the backup chains in ascending order.
     ///
-    /// Each chain also has a small `backup-end-*` object that names the chain's newest restore point. A chain is listed
-    /// even if only that object remains.
+    /// A chain is listed even if only its end pointer remains.
     package func listChains(then: @escaping Completion<[ChainListing]>) {
         var chains: [Int64: ChainListing] = [:]
-        // List the `backup-end-*` pointers before the data objects. A running backup first writes a data object, and
-        // then a pointer to that object. If the pointers were listed last, a new pointer could refer to an object that
-        // was written after the data objects were listed. That object would wrongly appear to be missing.
+        // List the end pointers before the data objects. A running backup first writes a data object, and then a
+        // pointer to that object. If the pointers were listed last, a new pointer could refer to an object that was
+        // written after the data objects were listed. That object would wrongly appear to be missing.
         list(prefix: ObjectName.endPointerPrefix) { object in
             guard let name = ObjectName(endPointerKey: object.key) else { return }
             chains[name.chain, default: ChainListing(number: name.chain)].endPointers.append(name)
@@ -179,8 +174,7 @@ package struct BackupLocation: Sendable {
         }
     }
 
-    /// Reads a backup object's manifest (its table of contents) and the chunks of record batches that `filter` selects,
-    /// and verifies their checksums.
+    /// Reads a backup object's manifest and the chunks that `filter` selects, and verifies their checksums.
     ///
     /// If the manifest is corrupt, the call fails. If only chunks are corrupt, the call succeeds and lists them in
     /// `LoadedObject.corruptChunks`.

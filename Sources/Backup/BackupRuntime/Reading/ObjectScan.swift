@@ -16,22 +16,22 @@ package struct ScannedObject: Sendable {
     }
 
     package let manifest: ObjectManifest
-    /// The parts that the scan has found. Each part is either a requested chunk of record batches, or an offset range
-    /// that is lost because a backup object is damaged. The parts of each log are in offset order.
+    /// The parts that the scan has found. Each part is either a requested chunk, or an offset range that is lost
+    /// because a backup object is damaged. The parts of each log are in offset order.
     package let parts: [Part]
     /// The size of the backup object in bytes.
     package let size: Int64
 }
 
-/// Reads consecutive objects of a backup chain (a full backup and its increments) in order, and downloads the next
-/// objects in advance (docs/design/backup.md). Restores and `backup verify` both use this type.
+/// Reads consecutive objects of a backup chain in order, and downloads the next objects in advance
+/// (docs/design/backup.md). Restores and `backup verify` both use this type.
 ///
 /// The scan normally skips a damaged object. If a restore needs records from that object, the scan continues only if
 /// `acceptsLoss` returns true.
 ///
 /// The scan also checks that no offsets are missing between objects. This check needs the state of all backed-up logs
-/// (`BackupState`). Only some objects, called *checkpoints*, store that state in full. To rebuild the state, the scan
-/// starts reading metadata at the checkpoint that precedes the requested objects.
+/// (`BackupState`). To rebuild the state, the scan starts reading metadata at the checkpoint that precedes the
+/// requested objects.
 package final class ObjectScan {
     /// The limits on the number and total size of the backup objects that are read ahead. A single object may exceed
     /// the size limit.
@@ -40,8 +40,7 @@ package final class ObjectScan {
 
     /// True if the scan also validates the individual record batches that it reads from the backup objects.
     var checksBatches = false
-    /// The ID of the backup chain (a full backup and its increments) that is being scanned. The scan treats an object
-    /// with a different ID as corrupt.
+    /// The ID of the backup chain that is being scanned. The scan treats an object with a different ID as corrupt.
     ///
     /// A scan for a restore takes the ID from the restore point. If the value is nil, the scan takes the ID from the
     /// first object that it can read.
@@ -62,7 +61,7 @@ package final class ObjectScan {
     private var unrequested: ArraySlice<Int64>
     private var expectedSequence: Int64
     /// The backup objects that the scan has skipped since the last readable object. Each of these objects is missing,
-    /// or has an unreadable manifest (table of contents).
+    /// or has an unreadable manifest.
     private var unreadable: [ObjectDamage] = []
     private var readAheadBytes: Int64 = 0
     private var loaded: [Int64: Result<LoadedObject, BackupError>] = [:]
@@ -162,8 +161,8 @@ package final class ObjectScan {
 
     /// Adds the missing backup objects in `expectedSequence..<sequence` to `unreadable`.
     ///
-    /// The last missing object gets its own entry, because its table of contents can still be recovered from a copy in
-    /// the next object. All other missing objects share one entry.
+    /// The last missing object gets its own entry, because its manifest can still be recovered from a copy in the next
+    /// object. All other missing objects share one entry.
     private func noteMissingObjects(before sequence: Int64) {
         defer { expectedSequence = sequence + 1 }
         guard expectedSequence < sequence else { return }

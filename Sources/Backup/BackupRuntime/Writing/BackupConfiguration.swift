@@ -46,7 +46,7 @@ package enum BackupEvent: Sendable {
     /// A step has failed and will be repeated.
     case retrying(BackupError)
     case chainStarted(Int64)
-    /// A backup chain (a full backup and its increments) has been deleted, because a newer chain covers the whole
-    /// retention period. The value is the number of the deleted chain.
+    /// A backup chain has been deleted, because a newer chain covers the whole retention period. The value is the
+    /// number of the deleted chain.
     case chainDeleted(Int64)
 }

@@ -3,8 +3,7 @@ package import ClientRuntime
 internal import Model
 internal import Ports
 
-/// The service that runs a backup and deletes expired backup data (docs/design/backup.md). A backup consists of
-/// *chains*. Each chain is a full backup and its increments.
+/// The service that runs a backup and deletes expired backup data (docs/design/backup.md).
 ///
 /// Once the current chain covers the whole retention period, the service deletes the older chains and starts a new
 /// chain. Until the new chain has its first restore point, the service writes to both chains. This overlap avoids a
@@ -23,8 +22,7 @@ package final class BackupService {
         didSet { context.writerCount = writers.count }
     }
     private var auditors: [Int64: ChainAuditor] = [:]
-    /// The number of the newest backup chain, even if that chain has only just been started. A chain is a full backup
-    /// with its incremental backups.
+    /// The number of the newest backup chain, even if that chain has only just been started.
     private var newestChain: Int64 = 0
     private var chainReplacementCount = 0
     private var nextChainReplacementTime = Instant.zero
@@ -95,7 +93,7 @@ package final class BackupService {
         var damage: ObjectDamage?
     }
 
-    /// Resumes an existing backup. Each element of `chains` is a full backup with its incremental backups.
+    /// Resumes an existing backup.
     ///
     /// The method resumes the newest chain. If that chain has no restore point yet, the method also resumes the
     /// preceding chain. It never resumes a damaged chain, or a chain that is older than a damaged chain.
@@ -128,11 +126,11 @@ package final class BackupService {
         }
     }
 
-    /// Loads the newest intact restore point of a damaged backup `chain` (a full backup and its increments). If `chain`
-    /// has no intact restore point, the search continues in the older `chains`.
+    /// Loads the newest intact restore point of a damaged backup `chain`. If `chain` has no intact restore point, the
+    /// search continues in the older `chains`.
     ///
-    /// The backup cannot resume a damaged chain, so it will start a new chain. The new chain copies the history of
-    /// events from the loaded restore point, so that earlier data losses are still reported.
+    /// The backup cannot resume a damaged chain, so it will start a new chain. The new chain copies the timeline from
+    /// the loaded restore point, so that earlier data losses are still reported.
     private func resume(
         _ chains: ArraySlice<ChainListing>, _ found: Resumption,
         afterLastPointOf chain: ChainListing
@@ -180,8 +178,8 @@ package final class BackupService {
 
     // MARK: Chains
 
-    /// Starts a new backup chain (a full backup and its increments) with the number `chain + 1`. Does nothing if a
-    /// chain with that number has already been started.
+    /// Starts a new backup chain with the number `chain + 1`. Does nothing if a chain with that number has already been
+    /// started.
     private func startChain(after chain: Int64, clusterID: String) {
         guard chain == newestChain else { return }
         guard chain < ObjectName.chainMax else {
@@ -232,9 +230,9 @@ package final class BackupService {
         case .failed(let error):
             context.onEvent(.retrying(BackupError("The backup cannot be verified. \(error)")))
         case .damaged(let name, let error):
-            // An object of this backup chain (a full backup and its increments) is damaged, so start a new chain. The
-            // records in the old chain's other objects can still be restored. Therefore, if the old chain has a restore
-            // point, keep writing to it until the new chain has a restore point too.
+            // An object of this backup chain is damaged, so start a new chain. The records in the old chain's other
+            // objects can still be restored. Therefore, if the old chain has a restore point, keep writing to it until
+            // the new chain has a restore point too.
             if !writer.hasPoint { stopChain(name.chain) }
             report(error, at: name) { [self] in
                 let time = max(nextChainReplacementTime, location.loop.now)
@@ -284,8 +282,7 @@ package final class BackupService {
         }
     }
 
-    /// Finds the older backup chains that can be deleted. A chain is one full backup and its incremental backups. Two
-    /// rules prevent data loss:
+    /// Finds the older backup chains that can be deleted. Two rules prevent data loss:
     ///
     /// - If records have become unreadable in the cluster, an older chain may hold their only copy. That chain is kept.
     /// - If the current chain is damaged, the older chains may have the only usable restore points. This method

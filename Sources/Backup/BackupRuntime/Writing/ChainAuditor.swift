@@ -8,8 +8,7 @@ internal import Ports
 /// objects again. It also checks one page of the object store's key listing for missing or changed objects.
 final class ChainAuditor {
     enum Finding {
-        /// A backup object and all objects before it are intact. The associated value is that object's manifest (its
-        /// table of contents).
+        /// A backup object and all objects before it are intact. The associated value is that object's manifest.
         case verified(ObjectManifest)
         /// A backup object is missing or corrupt. The verification of the backup stops after this finding.
         case damaged(ObjectName, BackupError)

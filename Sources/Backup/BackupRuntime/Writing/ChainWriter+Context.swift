@@ -15,8 +15,7 @@ extension ChainWriter {
         var nextFetchTime = Instant.zero
         /// The last time at which the backup fetched records from the cluster or wrote an object to the store.
         var progressTime: Instant
-        /// The newest stored restore point. It contains the history of the backup's events, such as data losses
-        /// (`BackupTimeline`). When a new full backup starts, it copies the history from this restore point.
+        /// The newest stored restore point. A new backup chain copies its timeline from this restore point.
         var newestPoint: WrittenPoint?
         /// The numbers of the backup chains that exist in the backup location.
         var chains: Set<Int64> = []
@@ -26,8 +25,7 @@ extension ChainWriter {
         /// writes. The value is nil until `checkStore` has tested the object store.
         private(set) var storeWarnings: [String]?
         private var reportedOmissions: [String] = []
-        /// True if the last attempt to delete the outdated `backup-end-*` objects has failed. The backup writes these
-        /// small objects to record which restore point is the newest.
+        /// True if the last attempt to delete the outdated end pointers has failed.
         private var hasUndeletedEndPointers = false
 
         init(
@@ -52,9 +50,7 @@ extension ChainWriter {
             }
         }
 
-        /// Uploads a backup object. If the object completes a restore point, this method also writes an end pointer
-        /// (`backup-end-*`), a small object that contains the uploaded object's name. If someone later deletes the
-        /// newest backup objects, the end pointer reveals that restore points are missing.
+        /// Uploads a backup object. If the object completes a restore point, this method also writes an end pointer.
         ///
         /// - Parameter shouldRetry: Called with the error when a write has failed despite its automatic retries.
         ///   Returns true to try the write again.
@@ -71,8 +67,7 @@ extension ChainWriter {
             }
         }
 
-        /// Reports a failure to delete outdated `backup-end-*` objects, which mark where the backup ended at an earlier
-        /// time.
+        /// Reports a failure to delete outdated end pointers.
         ///
         /// A write-once bucket rejects every such deletion. To avoid repeated messages, this method reports only the
         /// first of several consecutive failures.

@@ -4,9 +4,9 @@ internal import ClientRuntime
 internal import Model
 internal import Ports
 
-/// The writer of one backup chain (a full backup and its increments). It performs the I/O for a `BackupSession`: it
-/// sends the requests to the source cluster, and uploads the backup objects. The writer takes restore points until it
-/// is stopped. It uploads one object at a time, and fetches the batches of the next object during the upload.
+/// The writer of one backup chain. It performs the I/O for a `BackupSession`: it sends the requests to the source
+/// cluster, and uploads the backup objects. The writer takes restore points until it is stopped. It uploads one object
+/// at a time, and fetches the batches of the next object during the upload.
 final class ChainWriter {
     /// The limit on the total size of the responses to one set of concurrent Fetch requests.
     private static let fetchBytesMax = 8 << 20
@@ -16,16 +16,15 @@ final class ChainWriter {
     /// The number of consecutive rounds of Fetch requests that may make no progress. At this limit, the writer stops
     /// fetching and reports a failure.
     private static let emptyFetchesMax = 5
-    /// The duration from which a *pass* counts as slow. In a pass, the writer fetches all logs up to their high
-    /// watermarks.
+    /// The duration from which a copy pass counts as slow.
     ///
     /// The group offsets and the topic list can become outdated during a slow pass. The writer therefore makes another
     /// pass before it creates the restore point, up to `passesMax` passes in total.
     private static let shortPassDuration = Duration.seconds(1)
     private static let passesMax = 3
-    /// The pause before the backup reads the high watermarks again. The backup repeats the read if it cannot yet
-    /// determine whether a transaction belongs before or after the new restore point. The pause gives the transaction
-    /// time to end.
+    /// The pause before the backup takes another reading. The backup needs that reading if it cannot yet determine
+    /// whether a transaction belongs before or after the new restore point. The pause gives the transaction time to
+    /// end.
     private static let undecidedPause = Duration.milliseconds(10)
 
     private let context: Context
@@ -136,8 +135,8 @@ final class ChainWriter {
         }
     }
 
-    /// Lets a new backup chain continue the event history (`BackupTimeline`) of the previous chain. A chain is one full
-    /// backup and the increments that follow it. Does nothing if the new chain already has a restore point.
+    /// Lets a new backup chain continue the timeline of the previous chain. Does nothing if the new chain already has a
+    /// restore point.
     private func inheritTimeline() {
         guard !hasPoint else { return }
         session.previousPoint = context.newestPoint
@@ -175,9 +174,9 @@ final class ChainWriter {
         }
     }
 
-    /// Fetches every readable log up to its high watermark, and then tries to create a restore point. A restore point
-    /// is a consistent state of the cluster that can be restored from the backup. If the fetches were slow, the writer
-    /// normally fetches the logs again before it creates the restore point (see `shortPassDuration`).
+    /// Fetches every readable log up to its high watermark, and then tries to create a restore point. If the fetches
+    /// were slow, the writer normally fetches the logs again before it creates the restore point (see
+    /// `shortPassDuration`).
     ///
     /// In two cases, the method schedules a retry instead of creating the restore point:
     ///

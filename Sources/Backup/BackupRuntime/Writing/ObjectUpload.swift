@@ -9,11 +9,9 @@ extension BackupLocation {
     /// The delay between two series of upload attempts. Without the delay, a series that fails immediately would cause
     /// a busy loop, for example if a read is denied.
     private static let uploadRetryDelay = Duration.seconds(1)
-    /// The maximum number of outdated `backup-end-*` objects to delete at a time.
+    /// The maximum number of outdated end pointers to delete at a time.
     ///
-    /// For each new restore point, the backup writes a `backup-end-*` object that points to the end of the backup, and
-    /// then deletes the older `backup-end-*` objects. Without this limit, a large number of old objects would delay the
-    /// completion of the restore point.
+    /// Without this limit, a large number of old end pointers would delay the completion of the restore point.
     private static let endPointerDeletionsMax = 4
 
     /// The key of the test object that `checkConditionalWrites` writes to the object store.
@@ -94,8 +92,7 @@ extension BackupLocation {
     // MARK: End pointers
 
     /// Creates a new end pointer for a backup chain, and then deletes the chain's older end pointers
-    /// (docs/design/backup.md). A chain is a full backup and its increments. An end pointer is a small object that
-    /// identifies the chain's newest restore point.
+    /// (docs/design/backup.md).
     ///
     /// - Parameter name: The object that contains the newest restore point.
     /// - Parameter shouldRetry: Decides whether to try the write again after its automatic retries have failed.
@@ -124,9 +121,9 @@ extension BackupLocation {
     }
 
     private func deleteEndPointers(before name: ObjectName, then: @escaping Completion<Void>) {
-        // An end pointer is a small object that names the newest restore point. Do not retry a failed request while
-        // deleting the old end pointers, because a retry would delay the current restore point. This method runs again
-        // after the next restore point, and can delete the remaining pointers then.
+        // Do not retry a failed request while deleting the old end pointers, because a retry would delay the current
+        // restore point. This method runs again after the next restore point, and can delete the remaining pointers
+        // then.
         var location = self
         location.retryTimeout = .zero
         location.retrying({
@@ -145,8 +142,7 @@ extension BackupLocation {
     // MARK: Deletions
 
     /// Deletes a backup chain in an order that leaves a valid chain if the deletion is interrupted. The method first
-    /// deletes the `backup-end-*` objects, which point to the end of the chain. It then deletes the chain's other
-    /// objects, from the newest to the oldest.
+    /// deletes the chain's end pointers. It then deletes the chain's other objects, from the newest to the oldest.
     func delete(_ chain: ChainListing, then: @escaping Completion<Void>) {
         let objects = chain.sequences.reversed().map { chain.name($0).description }
         delete(keys: (chain.endPointers.map(\.endPointerKey) + objects)[...], then: then)
