@@ -16,8 +16,8 @@ final class FileGroupSyncer: Sendable {
     /// individually.
     private let root: (descriptor: Int32, device: UInt64)?
     private let threads: WorkerPool
-    /// The number of logs that are waiting for a background flush. The sync of their segment files can be deferred,
-    /// because their batches are already durable in the broker's write-ahead journal.
+    /// The number of logs that are waiting for a write-back. The sync of their segment files can be deferred, because
+    /// their batches are already durable in the broker's journal.
     let deferredFiles = Atomic(0)
     /// The result of the latest `syncfs` call. Once a call has failed, the syncer returns that failure for all later
     /// calls. This is necessary because the kernel reports a failed write only once, possibly before anyone has

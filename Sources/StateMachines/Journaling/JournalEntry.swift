@@ -7,8 +7,8 @@ public struct JournalEntry: Hashable, Sendable {
     public struct Source: Hashable, Sendable {
         /// The ID in the log's manifest file. The ID identifies the log even after its directory was renamed.
         public var logID: UUID
-        /// The number of times that the log had been truncated when the entry was written. Replay ignores the entries
-        /// that were written before the log's latest truncation.
+        /// The log's generation at the time when the entry was written. Replay ignores the entries that were written
+        /// before the log's latest truncation.
         public var generation: Int64
         public var topicID: TopicID
         public var partition: TopicPartition

@@ -14,7 +14,7 @@ public import Bytes
 ///   for the CRC (the salt), so a group from an earlier process fails the checksum.
 public enum JournalGroup {
     static let headerSize = 16
-    /// The maximum size in bytes of a group of journal entries that are written and synced together.
+    /// The maximum size in bytes of a group.
     static let sizeMax = 1 << 20
 
     /// A block of journal sectors that have valid checksums but contain no data. Each part of the journal's ring buffer
@@ -42,8 +42,7 @@ public enum JournalGroup {
         JournalHeader.blockSize / JournalSector.size * JournalSector.payloadSize
     }
 
-    /// Encodes the journal entries that one sync writes. The result is one *group*: a header, followed by the entries
-    /// and padding.
+    /// Encodes a group: a header, followed by the entries and padding.
     ///
     /// - Parameter entries: Buffers that each contain whole entries, as `JournalEntry.encode` writes them.
     public static func encode(_ entries: [SharedBytes], at position: Int, salt: UInt32)
@@ -78,8 +77,8 @@ public enum JournalGroup {
         return (1...sizeMax - headerSize).contains(count) ? count : nil
     }
 
-    /// Decodes a group of journal entries that were written together. Returns nil if the group is torn or corrupt, or
-    /// if it is left over from an earlier broker process.
+    /// Decodes a group. Returns nil if the group is torn or corrupt, or if it is left over from an earlier broker
+    /// process.
     ///
     /// - Parameter group: The bytes of the group. On disk, each sector of the journal also contains a checksum. The
     ///   caller must have removed these sector checksums.

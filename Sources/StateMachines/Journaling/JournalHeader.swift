@@ -3,10 +3,9 @@ public import Bytes
 /// The header of the journal file. The header describes the rest of the file, which is a ring buffer of journal
 /// entries.
 ///
-/// Each write adds one *group* of entries to the ring buffer. The *position* of a group is the number of bytes that
-/// were written to the ring buffer before that group. The position keeps growing when the buffer wraps around, and
-/// restarts only when the journal gets a new checksum seed (`salt`). The group's byte offset in the ring buffer is its
-/// position modulo the capacity.
+/// The *position* of a group is the number of bytes that were written to the ring buffer before that group. The
+/// position keeps growing when the buffer wraps around, and restarts only when the journal gets a new checksum seed
+/// (`salt`). The group's byte offset in the ring buffer is its position modulo the capacity.
 public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes of the journal file's header area.
     ///
@@ -22,8 +21,7 @@ public struct JournalHeader: Hashable, Sendable {
     /// stored as a sequence of `JournalSector`s.
     private static let groupFormat: UInt8 = 1
 
-    /// The random initial value of the checksums in the journal. Each write to the journal stores a group of entries
-    /// with a checksum. The salt has two purposes:
+    /// The random initial value of the checksums in the journal. The salt has two purposes:
     ///
     /// - Each broker process chooses a new salt, so entries that are left over from an earlier process fail the
     ///   checksum.

@@ -1,7 +1,6 @@
 public import Bytes
 
-/// A cursor over the entries that a journal still keeps. The cursor reads the entries in groups. Each group consists of
-/// the entries that were written and synced together.
+/// A cursor over the live groups of a journal.
 ///
 /// When the cursor finds an invalid group, it decides whether the journal ends there or is damaged. The journal is
 /// damaged in two cases:
@@ -14,24 +13,22 @@ public struct JournalScanner: Sendable {
     /// group.
     static let searchBytes = 4 << 20
 
-    /// A valid group of journal entries, as `next` returns it. A group holds the entries of one sync.
+    /// A valid group of journal entries, as `next` returns it.
     public struct Group: Sendable {
         public let position: Int
         public let entries: [JournalEntry]
     }
 
     public let header: JournalHeader
-    /// The position in the journal up to which the scanner has found valid entries. The scanner reads entries in
-    /// groups, one group for each sync, so this position is the end of the last valid group.
+    /// The journal position at the end of the last valid group that the scanner has found.
     private var end: Int
     /// True if the scanner has found a damaged group of journal entries. The entries of that group are lost.
     public private(set) var isDamaged = false
 
     /// Creates a scanner for the journal that `header` describes.
     ///
-    /// - Parameter position: The journal position at which to start reading. Entries are written and synced in groups,
-    ///   and the position must be the start of such a group. By default, the scanner starts at the oldest entry that
-    ///   the journal still keeps.
+    /// - Parameter position: The journal position at which to start reading. The position must be the start of a group.
+    ///   By default, the scanner starts at the oldest live group.
     public init(_ header: JournalHeader, from position: Int? = nil) {
         self.header = header
         end = position ?? header.firstLive

@@ -28,8 +28,8 @@ public struct JournalState: Sendable {
     /// a step is slower than usual, because it must also write file system metadata. Each step therefore delays the
     /// appends.
     static let growthBytes = 1 << 20
-    /// The minimum interval between two releases of journal space. A release rewrites the journal's header to free old
-    /// entries in the ring buffer. The minimum does not apply while the ring buffer is at least half full.
+    /// The minimum interval between two releases of journal space, each of which rewrites the journal's header. The
+    /// minimum does not apply while the ring buffer is at least half full.
     ///
     /// This value is also the delay before the journal retries a release that has failed on a full disk.
     static let releaseInterval = Duration.seconds(1)
@@ -51,8 +51,7 @@ public struct JournalState: Sendable {
         public var growth: Range<Int> = 0..<0
         /// The position in the journal at which to write the entries in `commits`.
         public var position: Int
-        /// The encoded journal entries to write. Each element holds the entries that were passed to one call of
-        /// `JournalState.submit`. The list is empty if this write stores no entries.
+        /// The encoded commits to write. The list is empty if this write stores no entries.
         public var commits: [SharedBytes] = []
     }
 
@@ -60,9 +59,9 @@ public struct JournalState: Sendable {
         /// The caller must perform this write on the journal file and sync the file. It must then report the result to
         /// `JournalState` by calling `writeSynced`, `writeFoundNoSpace` or `close`.
         case write(Write)
-        /// Notify the callers that the `count` oldest unfinished submissions (see `submit`) have finished. If
-        /// `isDurable` is false, the journal has failed to make their entries durable. Each affected partition log must
-        /// then sync its own segment files.
+        /// Notify the callers that the `count` oldest unfinished commits have finished. If `isDurable` is false, the
+        /// journal has failed to make their entries durable. Each affected partition log must then sync its own segment
+        /// files.
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
@@ -135,7 +134,7 @@ public struct JournalState: Sendable {
 
     // MARK: Queries
 
-    /// The number of bytes in the journal's ring buffer that hold synced entries and that cannot be reused yet.
+    /// The number of bytes in the journal's ring buffer that hold live groups.
     public var liveBytes: Int { syncedEnd - header.firstLive }
 
     /// The fraction of the journal's ring buffer that is in use. The fraction includes the entries that the journal
@@ -279,8 +278,7 @@ public struct JournalState: Sendable {
         effects.append(.write(write))
     }
 
-    /// Removes and returns the oldest buffers in `waiting`, as many as fit into one journal write. Each buffer contains
-    /// the journal entries of one `submit` call.
+    /// Removes and returns the oldest commits in `waiting`, as many as fit into one group.
     private mutating func takeGroup() -> [SharedBytes] {
         var (count, bytes) = (0, 0)
         while count < waiting.count, bytes + waiting[count].count <= commitBytesMax {

@@ -1,8 +1,8 @@
 internal import Bytes
 public import Model
 
-/// The information from a log's manifest file that is needed to replay the write-ahead journal. The replay uses this
-/// information to decide which journal entries it writes to the log.
+/// The information from a log's manifest file that is needed to replay the journal. The replay uses this information to
+/// decide which journal entries it writes to the log.
 public struct ReplayTarget: Hashable, Sendable {
     /// The action that journal replay takes for one journal entry.
     public enum Action: Hashable, Sendable {
@@ -14,8 +14,8 @@ public struct ReplayTarget: Hashable, Sendable {
         /// after a failed sync these bytes may exist only in the page cache.
         case write(syncedBytes: Int)
         /// Do not write the journal entry to the log, because someone has replaced the log's files with an older copy.
-        /// Replay detects this case by comparing truncation counts: the journal entry records more truncations of the
-        /// log than the log's manifest file does.
+        /// Replay detects this case by comparing generations: the journal entry has a higher generation than the log's
+        /// manifest.
         case setAside
     }
 
@@ -33,12 +33,11 @@ public struct ReplayTarget: Hashable, Sendable {
         self.syncedPosition = syncedPosition
     }
 
-    /// Decides how to replay one entry of the write-ahead journal into this log. The result does not depend on other
-    /// entries.
+    /// Decides how to replay one entry of the journal into this log. The result does not depend on other entries.
     ///
     /// An entry refers to a byte position in a segment, and truncating the log can make that position invalid. The
-    /// entry and the log therefore both store a count of the log's truncations (`generation`). Replay writes the entry
-    /// only if the two counts are equal, and skips the bytes that the log has already synced.
+    /// entry and the log therefore both store the log's `generation`. Replay writes the entry only if the two
+    /// generations are equal, and skips the bytes that the log has already synced.
     public func action(for entry: JournalEntry) -> Action {
         if entry.source.generation < generation { return .ignore }
         if entry.source.generation > generation { return .setAside }

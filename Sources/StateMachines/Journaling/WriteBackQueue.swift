@@ -1,14 +1,14 @@
 public import Model
 
-/// Schedules the background flushes of the logs in one log directory (decision 0509). Each entry of the queue stands
-/// for one flush of one log.
+/// The queue that schedules the write-backs of one log directory (decision 0509). A *write-back* is a background flush
+/// of one log, after which the journal no longer needs its copy of the log's batches.
 ///
 /// The queue avoids bursts of writes, because a disk with an IOPS limit stalls all writes after a burst. It therefore
 /// flushes the logs in small groups, called *batches*. Only one group is in flight at a time, and the queue normally
 /// pauses between groups.
 ///
-/// Until a log is flushed, its latest records may be durable only in the directory's write-ahead journal.
-/// `retainedPosition` is the position from which the journal must keep its data for these logs.
+/// Until a log is flushed, its latest records may be durable only in the directory's journal. `retainedPosition` is the
+/// position from which the journal must keep its data for these logs.
 public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// The reason why a log must be flushed. A log can be queued for several reasons, and one flush satisfies all of
     /// them.
@@ -28,7 +28,7 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
         /// How full the write buffers are, where 1 means full. The value is the higher of two fill levels:
         ///
         /// - The fill level of the journal's ring buffer.
-        /// - The fill level of the memory for record batches that are not yet written to their segments.
+        /// - The fill level of the memory for the tails.
         public var pressure: Double
         /// The start time of the latest commit in the log directory. Here, a commit is the disk I/O that makes new
         /// appends durable.
@@ -66,7 +66,7 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     static var pauseMax: Duration { .milliseconds(80) }
     static var lowPressure: Double { 0.5 }
     /// The buffer fill level (`Load.pressure`) at which the queue stops pausing between flushes. Two buffers count: the
-    /// journal, and the memory for unwritten batches. It is enough that either buffer reaches this level.
+    /// journal, and the memory for the tails. It is enough that either buffer reaches this level.
     static var highPressure: Double { 0.875 }
     static var batchSizes: (paced: Int, unpaced: Int, scarce: Int) { (4, 16, 500) }
 
@@ -83,8 +83,8 @@ public struct WriteBackQueue<ID: Hashable & Sendable>: Sendable {
     /// that are no longer waiting.
     private var lines = [ArraySlice<(id: ID, since: Instant)>](
         repeating: [], count: Reason.allCases.count)
-    /// The journal position of each log flush, in ascending order. The write-ahead journal must keep its entries from
-    /// that position on until the flush has succeeded.
+    /// The journal position of each log flush, in ascending order. The journal must keep its entries from that position
+    /// on until the flush has succeeded.
     ///
     /// Completed flushes are removed only from the front of the list. The first element always belongs to an unfinished
     /// flush, but later elements may belong to completed flushes.

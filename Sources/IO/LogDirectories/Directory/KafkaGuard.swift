@@ -28,15 +28,15 @@ public struct KafkaGuard: Sendable {
 
     public var exists: Bool { fileSystem.exists(path) }
 
-    /// Durably creates the subdirectory that keeps Apache Kafka from starting. The method also puts a file in the
-    /// subdirectory, because some copying tools skip empty directories.
+    /// Durably creates the guard. The method also puts a file in the guard, because some copying tools skip empty
+    /// directories.
     func create() throws(LogError) {
         try onDisk { () throws(FileError) in
             try fileSystem.createDirectory(path, withParents: false)
             try writeExplanation()
         }
-        // Sync even if the subdirectory already existed. An earlier process may have created the subdirectory and been
-        // killed before it could sync.
+        // Sync even if the guard already existed. An earlier process may have created the guard and been killed before
+        // it could sync.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
     }
 
@@ -49,13 +49,12 @@ public struct KafkaGuard: Sendable {
             try file.write([SharedBytes(utf8: Self.explanation)], at: 0)
         } catch {
             // Ignore a full disk, because the README file is only an explanation for operators. The mere existence of
-            // the README's parent directory (`path`) is what keeps Apache Kafka from starting.
+            // the guard is what keeps Apache Kafka from starting.
             guard error.kind == .noSpace else { throw error }
         }
     }
 
-    /// Durably removes the subdirectory that keeps Apache Kafka from starting. Call this method only when the files in
-    /// the log directory are ready for Kafka.
+    /// Durably removes the guard. Call this method only when the files in the log directory are ready for Kafka.
     package func remove() throws(LogError) {
         try onDisk { () throws(FileError) in try fileSystem.removeTree(path) }
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }

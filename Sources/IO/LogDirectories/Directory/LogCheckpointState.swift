@@ -11,7 +11,7 @@ public struct LogCheckpointState: Hashable, Sendable {
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
     /// The offset below which all records were durable before the log was opened, according to the log directory's
-    /// write-ahead journal.
+    /// journal.
     public var durableEnd = Offset.zero
     /// The extent of a suspected loss of records in this log:
     ///
@@ -19,8 +19,8 @@ public struct LogCheckpointState: Hashable, Sendable {
     /// - Zero: records may be lost, but their offsets are unknown.
     /// - Any other offset: records below that offset may be lost.
     ///
-    /// A loss is suspected if records are missing from the write-ahead journal, or if the journal replay could not
-    /// write records to the log.
+    /// A loss is suspected if records are missing from the journal, or if the journal replay could not write records to
+    /// the log.
     public var lostEnd: Offset?
     /// The log directories whose journals were replayed during this startup. The value is nil if the log is opened
     /// after startup.

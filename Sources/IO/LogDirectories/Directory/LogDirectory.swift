@@ -115,18 +115,16 @@ public final class LogDirectory: Sendable {
         public var logs: [(partition: TopicPartition, path: String)] = []
         /// Paths of logs that were deleted and are still to be removed.
         public var deleted: [String] = []
-        /// Future logs (copies that are being moved into this directory), sorted by partition.
+        /// Future logs, sorted by partition.
         public var futures: [(partition: TopicPartition, path: String)] = []
         /// Paths of stray logs and of unrecognized directories.
         public var ignored: [String] = []
         /// The sorted names of the regular files in the log directory.
         public var files: [String] = []
-        /// True if the directory has a journal, or the subdirectory with which Martlet keeps Apache Kafka from starting
-        /// (see `KafkaGuard`).
+        /// True if the directory has a journal, or a guard.
         package var wasUsedByMartlet = false
-        /// True if the log directory contains the guard (`KafkaGuard`), a subdirectory whose name makes Apache Kafka
-        /// exit at startup. If the guard exists, Kafka cannot have changed the logs since Martlet wrote the directory's
-        /// journal.
+        /// True if the log directory contains a guard. If the guard exists, Kafka cannot have changed the logs since
+        /// Martlet wrote the directory's journal.
         public var hasGuard = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?

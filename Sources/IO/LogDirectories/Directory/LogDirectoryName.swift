@@ -8,7 +8,7 @@ public enum LogDirectoryName: Hashable, Sendable {
     case metadata
     /// A deleted log whose files have not been removed yet.
     case deleted(String)
-    /// A future log: the copy of a log that is being moved between log directories.
+    /// The directory of a future log.
     case future(TopicPartition, name: String)
     /// A stray log, whose partition is not assigned to this broker.
     case stray(String)

@@ -45,8 +45,8 @@ public final class Journal: Sendable {
     private struct Protected {
         var state: JournalState?
         var file: JournalFile?
-        /// An array that contains only the journal's file. The `Flusher`, which syncs files in the background, expects
-        /// an array. Storing the array avoids an allocation for each sync.
+        /// An array that contains only the journal's file. The `Flusher` expects an array. Storing the array avoids an
+        /// allocation for each sync.
         var filesToSync: [any File] = []
         /// The handler that takes the log directory offline after an I/O error. The journal accepts entries only while
         /// this handler is set.
@@ -85,7 +85,7 @@ public final class Journal: Sendable {
     /// True if `open` has set up the journal's ring buffer in this process.
     public var isOpen: Bool { protected.withLock { $0.state != nil } }
 
-    /// The number of bytes in the journal's ring buffer that hold synced entries and cannot be overwritten yet.
+    /// The number of bytes in the journal's ring buffer that hold live groups.
     public var liveBytes: Int { protected.withLock { $0.state?.liveBytes ?? 0 } }
 
     /// The fraction of the journal's ring buffer that is in use. The fraction includes the written entries that the
@@ -128,8 +128,8 @@ public final class Journal: Sendable {
         protected.withLock { $0.onFailure = $0.isClosed ? nil : onFailure }
     }
 
-    /// Makes the write-ahead journal keep all new entries until `releaseGroups` is called. Call this method before you
-    /// `submit` an entry that must be kept.
+    /// Makes the journal keep all new entries until `releaseGroups` is called. Call this method before you `submit` an
+    /// entry that must be kept.
     ///
     /// - Returns: The journal position from which entries are kept, or nil if the journal is not open.
     public func retainGroups() -> Int? { protected.withLock { $0.state?.retainGroups() } }
@@ -155,8 +155,8 @@ public final class Journal: Sendable {
         perform(work, on: loop)
     }
 
-    /// Stops the journal and drops its failure handler. The entries that the journal has not discarded yet stay in the
-    /// file, and the next startup replays them.
+    /// Stops the journal and drops its failure handler. The live entries stay in the file, and the next startup replays
+    /// them.
     public func close() {
         let work = protected.withLock { protected in
             (protected.isClosed, protected.onFailure) = (true, nil)

@@ -3,8 +3,7 @@ public import Journaling
 internal import Model
 public import Ports
 
-/// The write-ahead journal of a log directory, which is stored in the file `martlet.journal`. All methods block on disk
-/// I/O.
+/// The journal of a log directory, which is stored in the file `martlet.journal`. All methods block on disk I/O.
 ///
 /// The file consists of a header (a `ProtectedBlock`) and a ring buffer of journal entries. The entries that are synced
 /// together form a *group*. A group is *live* until the journal allows its space in the ring buffer to be reused.
@@ -103,8 +102,8 @@ public struct JournalFile: Sendable {
         try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
     }
 
-    /// Reads the entries that the journal still retains, oldest first. Calls `body` once for each group of entries that
-    /// were written and synced together. Returns true if the journal is damaged.
+    /// Reads the live entries, oldest first. Calls `body` once for each group of entries. Returns true if the journal
+    /// is damaged.
     func forEachGroup(_ body: ([JournalEntry]) throws(LogError) -> Void) throws(LogError) -> Bool {
         guard let header else { return false }
         return try forEachGroup(under: header, body)

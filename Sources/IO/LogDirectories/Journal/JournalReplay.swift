@@ -3,9 +3,9 @@ public import Journaling
 public import Model
 public import Ports
 
-/// Replays the write-ahead journal of one log directory. A power loss can remove unsynced batches from the segment
-/// files, and the replay restores these batches from the journal. The replay runs before any log is opened, and can be
-/// repeated after a crash. All methods block on disk I/O.
+/// Replays the journal of one log directory. A power loss can remove unsynced batches from the segment files, and the
+/// replay restores these batches from the journal. The replay runs before any log is opened, and can be repeated after
+/// a crash. All methods block on disk I/O.
 ///
 /// Before the caller clears the journal, it must sync the paths in `unsyncedPaths`. It must also handle the problems
 /// that `unmatchedLogs` and `isDamaged` report.
@@ -21,18 +21,17 @@ public struct JournalReplay: Sendable {
             /// ID in its manifest file, and no log has the ID that the entries refer to. This is normal after Apache
             /// Kafka has used the directory, or after the log was deleted.
             case noManifest
-            /// The partition log conflicts with its entries in the write-ahead journal, in one of two ways:
+            /// The partition log conflicts with its entries in the journal, in one of two ways:
             ///
-            /// - The log's truncation counter is lower than the counter saved in the journal entries. The log may
-            ///   therefore be an outdated copy.
+            /// - The log's generation is lower than the generation saved in the journal entries. The log may therefore
+            ///   be an outdated copy.
             /// - The log and the journal entries have different record batches at the same file position.
             case conflict
         }
 
         /// The identity of the partition log, as stored in the journal entries.
         ///
-        /// The identity includes a generation number, which counts the log's truncations. If the entries have different
-        /// generation numbers, this property holds the highest number.
+        /// If the entries have different generations, this property holds the highest generation.
         public internal(set) var source: JournalEntry.Source
         public internal(set) var offsets: Range<Offset>
         public let cause: Cause
@@ -110,7 +109,7 @@ public struct JournalReplay: Sendable {
         unsyncedPaths += log.writtenSegments.map { .file($0) } + [.directory(path)]
     }
 
-    /// Reads the journal again, and calls `body` with each entry that the journal has not discarded yet, oldest first.
+    /// Reads the journal again, and calls `body` with each live entry, oldest first.
     package func forEachEntry(_ body: (JournalEntry) throws(LogError) -> Void) throws(LogError) {
         _ = try JournalFile(in: directory, .read, on: fileSystem)?.forEachGroup {
             group throws(LogError) in
@@ -119,8 +118,7 @@ public struct JournalReplay: Sendable {
     }
 
     /// Saves the journal entries that the replay could not write to their partition logs. The entries are copied to the
-    /// log directory's `SetAsideStore`, from which an operator can export their records. Returns one `SetAsideEntry`
-    /// for each element of `logs`.
+    /// log directory's set-aside store. Returns one `SetAsideEntry` for each element of `logs`.
     public func setAside(
         _ logs: [UnmatchedLog], now: Timestamp, random: () -> UInt64
     ) throws(LogError) -> [SetAsideEntry] {

@@ -6,7 +6,7 @@ internal import Ports
 /// path, for one of these reasons:
 ///
 /// - The log was renamed in order to be deleted.
-/// - The log was moved to the set-aside store, which keeps removed records so that an operator can export them.
+/// - The log was moved to the set-aside store.
 /// - The log was restored under another name.
 /// - An operator has moved the log to another log directory.
 struct LogLocator {

@@ -45,8 +45,7 @@ struct LogReplay {
 
     /// Remembers a journal entry that the replay cannot write to its log.
     ///
-    /// Each entry has a generation number, which increases whenever the log is truncated. A truncation invalidates all
-    /// earlier entries, so this method keeps only the entries with the highest generation number.
+    /// A truncation invalidates all earlier entries, so this method keeps only the entries with the highest generation.
     private mutating func addUnmatched(
         _ entry: JournalEntry, _ cause: JournalReplay.UnmatchedLog.Cause
     ) {

@@ -73,8 +73,8 @@ public struct SetAsideEntry: Hashable, Sendable {
         time = Timestamp(milliseconds)
     }
 
-    /// Returns how long the node keeps this entry, which holds records that were moved out of a log. Returns nil if the
-    /// node keeps the entry until an operator discards it.
+    /// Returns how long the node keeps this entry. Returns nil if the node keeps the entry until an operator discards
+    /// it.
     ///
     /// The result is normally `configured`. For a stray log that contains records, the result is always nil, because
     /// Apache Kafka does not delete stray logs either.

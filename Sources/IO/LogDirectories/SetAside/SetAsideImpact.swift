@@ -1,8 +1,7 @@
 /// The node's assessment of whether the records of a set-aside entry were committed.
 public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
     /// The partition may have lost records, and the node has no copy of them. The replica found at startup that segment
-    /// files or the write-ahead journal were missing. It then became the leader before it had restored the missing
-    /// records.
+    /// files or the journal were missing. It then became the leader before it had restored the missing records.
     ///
     /// In this case, the `SetAsideEntry` is only a report of the loss. Unlike a normal entry, it contains no saved
     /// records.

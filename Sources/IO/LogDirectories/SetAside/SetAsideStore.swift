@@ -1,7 +1,8 @@
 internal import Model
 public import Ports
 
-/// The place in a log directory that keeps records which were removed from their log, so that they can be recovered.
+/// The *set-aside store*: the place in a log directory that keeps records which were removed from their log, so that
+/// they can be recovered.
 ///
 ///     <log directory>/__cluster_metadata-1.set-aside-stray/
 ///         <time>-<reason>-<16 hex digits>/

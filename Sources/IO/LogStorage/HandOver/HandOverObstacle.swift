@@ -1,7 +1,7 @@
 public import Model
 
 /// A reason why a log directory is not ready for use by Apache Kafka (decision 0508). As long as such a reason exists,
-/// the directory keeps its `KafkaGuard`, which prevents Kafka from starting.
+/// the directory keeps its guard.
 public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
     /// The log may lack acknowledged records at its end. Kafka would not detect that loss.
     case incompleteLog(TopicPartition)

@@ -1,12 +1,10 @@
 public import Model
 internal import Ports
 
-/// The last step in making a log directory ready for Apache Kafka. Both a clean shutdown and the offline commands
-/// perform this step.
+/// The last step of a log directory's hand-over. Both a clean shutdown and the offline commands perform this step.
 extension LogDirectory {
-    /// Allows Apache Kafka to start on the log directory, by removing the `KafkaGuard` subdirectory. If the log
-    /// directory is not ready for Kafka, this method keeps the subdirectory and returns the reasons. Blocks on disk
-    /// I/O.
+    /// Removes the guard. If the log directory is not ready for Kafka, this method keeps the guard and returns the
+    /// reasons. Blocks on disk I/O.
     ///
     /// The caller must have closed the logs, written the checkpoint files and emptied the journal.
     ///
@@ -37,9 +35,8 @@ extension LogDirectory {
             }
         }
         guard obstacles.isEmpty else { return obstacles }
-        // Sync the directory before removing `kafkaGuard`, the subdirectory that prevents Apache Kafka from starting.
-        // The sync makes the above deletions of future logs durable. Without the sync, a deleted future log could
-        // reappear after a power loss, and Kafka could use that log.
+        // Sync the directory before removing the guard. The sync makes the above deletions of future logs durable.
+        // Without the sync, a deleted future log could reappear after a power loss, and Kafka could use that log.
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
         try kafkaGuard.remove()
         return []

@@ -7,9 +7,9 @@ public import Replication
 ///
 /// The procedure has these steps:
 ///
-/// - Create a `KafkaGuard` in each log directory. The guard keeps Kafka from starting until the directory is ready.
-/// - Replay the write-ahead journals.
-/// - Finish the replica moves and log rebuilds that were interrupted while the new copy was replacing the old log.
+/// - Create a guard in each log directory.
+/// - Replay the journals.
+/// - Finish the replica moves and log rebuilds that were interrupted during their swap.
 /// - Recover and close the logs.
 /// - Write the checkpoint files, empty the journals, and remove the guards.
 ///
@@ -27,9 +27,8 @@ public struct OfflineHandOver {
         case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
         /// The log directory is not ready for Apache Kafka, for the given reasons.
         ///
-        /// Martlet keeps a special subdirectory (`KafkaGuard`) in the log directory to prevent Kafka from starting.
-        /// With this outcome, that subdirectory stays in place. The write-ahead journal and the checkpoint files
-        /// normally stay unchanged too, so that a Martlet broker can repair the logs.
+        /// With this outcome, the guard stays in place. The journal and the checkpoint files normally stay unchanged
+        /// too, so that a Martlet broker can repair the logs.
         case guarded([HandOverObstacle])
         case failed(LogError)
     }
@@ -39,8 +38,7 @@ public struct OfflineHandOver {
     /// True if the node uses tiered storage. Log recovery needs this value if a log's manifest file is missing. If the
     /// value is true, recovery assumes that the records before the first local segment may be in tiered storage.
     public var adoptsRemoteSegments = false
-    /// A function that is called with each decision of the `RemovalPolicy`. The policy decides whether log recovery may
-    /// remove records from a log, and whether a copy of the removed records must be kept.
+    /// A function that is called with each decision of the `RemovalPolicy`.
     public var reportRemoval: (DecidedRemoval) -> Void = { _ in }
 
     private let directories: [(directory: LogDirectory, id: DirectoryID)]
@@ -48,11 +46,11 @@ public struct OfflineHandOver {
     let now: Timestamp
     let random: () -> UInt64
     private var outcomes: [String: Outcome] = [:]
-    /// The contents of each log directory, keyed by the directory's path. A directory is omitted if its preparation for
-    /// Apache Kafka has failed.
+    /// The contents of each log directory, keyed by the directory's path. A directory is omitted if its hand-over has
+    /// failed.
     private(set) var contents: [String: LogDirectory.Contents] = [:]
     private(set) var journals: [String: JournalRecovery] = [:]
-    /// The log directories whose write-ahead journal was replayed completely, without any lost entry.
+    /// The log directories whose journal was replayed completely, without any lost entry.
     private(set) var replayedJournals: Set<DirectoryID> = []
 
     /// - Parameters:
@@ -77,8 +75,8 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
-        // A crash may have interrupted the replacement of a partition's old log with a future log. Finish these
-        // replacements in all log directories before the later steps remove any old log.
+        // A crash may have interrupted a swap. Finish the swaps in all log directories before the later steps remove
+        // any old log.
         //
         // The broker renames the old log's directory once the future log is complete. After a crash, that renamed
         // directory is the proof that the future log is complete, so the directory must still exist in this step.
@@ -122,7 +120,7 @@ public struct OfflineHandOver {
     /// copied. Such a copy may lack the records that were in the journal. All of these conditions must hold:
     ///
     /// - The directory has logs that Martlet has written.
-    /// - The journal is missing, and so is the `KafkaGuard`, which keeps Apache Kafka from starting.
+    /// - The journal is missing, and so is the guard.
     /// - There is no sign of a clean shutdown.
     /// - There is no sign that Apache Kafka has used the logs after Martlet.
     private func isIncompleteCopy(_ found: LogDirectory.Contents, of directory: LogDirectory)
@@ -167,11 +165,10 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Preserves a follower's old log after an interrupted log replacement.
+    /// Preserves a follower's old log after an interrupted rebuild.
     ///
-    /// A follower sometimes replaces its log with a new copy from the leader. If the process stops during the
-    /// replacement, the old log remains in a directory with the `-delete` suffix. This method moves each such log to
-    /// the `SetAsideStore`, where the broker keeps removed records for an operator.
+    /// If the process stops during the swap of a rebuild, the old log remains in a directory with the `-delete` suffix.
+    /// This method moves each such log to the set-aside store.
     private func setAsideRebuiltLogs(in directory: LogDirectory) throws(LogError) {
         let evidence = SwapEvidence(in: contents.values)
         let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
@@ -258,9 +255,8 @@ public struct OfflineHandOver {
         }
     }
 
-    /// Moves all stray logs into the `SetAsideStore`, which keeps removed records on disk so that an operator can
-    /// recover them. A log is stray if its replica is not assigned to this broker, but its deletion has not been
-    /// requested.
+    /// Moves all stray logs into the set-aside store. A log is stray if its replica is not assigned to this broker, but
+    /// its deletion has not been requested.
     ///
     /// The move is necessary because Apache Kafka opens stray logs at startup. If a stray log has a partly written
     /// file, Kafka takes the whole log directory offline.

@@ -37,7 +37,7 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
 
     /// Creates a task that restores a range of missing records from another replica.
     ///
-    /// - Parameter placeholder: The segment that stands in for the missing records in the log.
+    /// - Parameter placeholder: The placeholder for the missing records.
     /// - Parameter isCompacted: True if this replica may already have compacted the missing range. The other replica
     ///   may then still have records for keys that this replica has deleted. To avoid bringing these keys back, the
     ///   task does not copy the other replica's batches in this case (docs/design/storage.md).

@@ -53,11 +53,9 @@ public struct SegmentIntegrityScan: Sendable {
     private var transactions: TransactionIndexVerifier
     private var maxTimestamp = Timestamp.none
     let epochs: LeaderEpochCache
-    /// The expected contents of the segment, according to the log's manifest file. Each entry (`LogSpan`) describes a
-    /// sequence of adjacent batches. The scan compares the segment's actual batches with these entries.
+    /// The segment's spans according to the manifest. The scan compares the segment's actual batches with these spans.
     let spans: SegmentSpans
-    /// A summary of the batches that the scan has verified so far, in the format of the log's manifest file. Each
-    /// `LogSpan` describes a run of consecutive batches.
+    /// The spans of the batches that the scan has verified so far.
     private(set) var computedSpans: SegmentSpans
     /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
     /// is found not to overlap them.

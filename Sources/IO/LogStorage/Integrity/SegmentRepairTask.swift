@@ -72,9 +72,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
     private var held: RecordBatchView?
     /// A running checksum that detects wrong base offsets and leader epochs in the repaired segment.
     ///
-    /// For the parts of a segment that have offset gaps, the log's manifest file stores checksums of these two fields.
-    /// Whenever the repair writes a batch in such a part, it adds a hash of the two fields to this value. `finish`
-    /// fails if the total does not match the manifest.
+    /// For sparse spans, the manifest stores checksums of these two fields. Whenever the repair writes a batch in such
+    /// a span, it adds a hash of the two fields to this value. `finish` fails if the total does not match the manifest.
     private var sparseDigest: UInt64 = 0
 
     /// - Parameters:

@@ -2,9 +2,8 @@ internal import Journaling
 public import Model
 public import Ports
 
-/// Replays the journal of one log directory. The journal is a file that has a copy of the recent small writes to the
-/// directory's logs. This type also determines which logs might be missing acknowledged records even after the replay
-/// (decision 0346).
+/// Replays the journal of one log directory. This type also determines which logs might be missing acknowledged records
+/// even after the replay (decision 0346).
 ///
 /// The broker, `martlet storage replay-journal` and `martlet migrate check` all use this type. All methods block on
 /// disk I/O.
@@ -17,16 +16,14 @@ public struct JournalRecovery: Sendable {
     /// The logs to which the journal replay could not write all batches. The key is the path of the log, and the value
     /// is the end offset of the unwritten batches.
     private var strandedEnds: [String: Offset] = [:]
-    /// The logs whose manifest file is missing, but into which recovery could still copy batches from the write-ahead
-    /// journal.
+    /// The logs whose manifest file is missing, but into which recovery could still copy batches from the journal.
     private var continuedLogs: [(partition: TopicPartition, log: LastSegmentReplay)] = []
 
-    /// Replays the write-ahead journal of the log directory `directory`.
+    /// Replays the journal of the log directory `directory`.
     ///
     /// - Parameters:
     ///   - directories: All usable log directories of the node.
-    ///   - hadGuard: True if the directory already had a `KafkaGuard` when this process started. A `KafkaGuard` is a
-    ///     subdirectory that prevents Apache Kafka from starting.
+    ///   - hadGuard: True if the directory already had a guard when this process started.
     ///   - isDryRun: If true, no file is changed.
     ///   - windowBytes: The total size in bytes of the journal entries that the replay may hold in memory.
     public init(
@@ -84,7 +81,7 @@ public struct JournalRecovery: Sendable {
     /// the log's topic ID and was written after the log's last truncation.
     ///
     /// The replay would be unsafe if Apache Kafka had changed the logs in the meantime. So call this method only if the
-    /// log directory had the `KafkaGuard` subdirectory, which prevents Kafka from starting.
+    /// log directory had a guard.
     private mutating func continueLogsWithoutManifest() throws(LogError) {
         var logs: [JournalEntry.Source: LastSegmentReplay] = [:]
         for log in replay.unmatchedLogs where log.cause == .noManifest {
@@ -172,8 +169,7 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Saves the journal entries that could not be replayed into a partition log. This method copies them to the
-    /// set-aside store, which is an area on disk from which an operator can recover records.
+    /// Sets aside the journal entries that could not be replayed into a partition log.
     ///
     /// - Returns: The items that were added to the set-aside store.
     public func setAsideStrandedEntries(now: Timestamp, random: () -> UInt64) throws(LogError)

@@ -3,8 +3,8 @@ internal import Journaling
 internal import Model
 internal import Ports
 
-/// Restores a log's newest records from the journal if the log has lost its manifest file (decision 0509). The journal
-/// is the log directory's write-ahead file. After `kill -9`, it may have the only copy of these records.
+/// Restores a log's newest records from the journal if the log has lost its manifest file (decision 0509). After
+/// `kill -9`, the journal may have the only copy of these records.
 ///
 /// Without the manifest, nothing proves that a journal entry belongs to this log. The replay therefore writes an entry
 /// in only two cases:

@@ -5,11 +5,10 @@ internal import ProducerState
 internal import Records
 internal import Replication
 
-/// The steps of log recovery that change or remove batches. Each step first saves a copy of the original bytes, so that
-/// an operator can export the data later.
+/// The steps of log recovery that change or remove batches. Each step first sets aside a copy of the original bytes.
 extension LogLoader {
-    /// Applies the `RemovalPolicy` to records that log recovery is about to remove. Returns true if the caller must
-    /// save a copy of the records, so that an operator can export them later. Call this method before changing the log.
+    /// Applies the `RemovalPolicy` to records that log recovery is about to remove. Returns true if the caller must set
+    /// the records aside. Call this method before changing the log.
     ///
     /// - Parameter offsets: The offsets of the records, or nil for bytes that contain no valid batch.
     @discardableResult
@@ -45,8 +44,8 @@ extension LogLoader {
         let offsets = end.flatMap { $0 > point.offset ? point.offset..<$0 : nil }
         let reason: RemovalReason = isLoss ? .corruption : .tornWrite(hasValidBatches: end != nil)
         if !removed.isEmpty || !moved.isEmpty, decideRemoval(of: offsets, reason) {
-            // Save the removed data in a separate directory, where an operator can examine it. The truncated bytes of
-            // this segment are copied to a new file there, and the later segment files are moved there.
+            // Set the removed data aside. The truncated bytes of this segment are copied to a new file in the set-aside
+            // entry, and the later segment files are moved there.
             //
             // `first` is the offset in the new file's name, and is normally the truncation offset. The name must not
             // collide with the name of a moved segment. In a corrupt log, segments can overlap, so keep `first` below
@@ -205,7 +204,7 @@ extension LogLoader {
     // MARK: Setting bytes aside
 
     /// Saves a copy of the damaged `bytes` of the batch at `offset`, for later diagnosis. The copy goes into the
-    /// set-aside store, which keeps removed data for an operator.
+    /// set-aside store.
     private func keepForDiagnosis(_ bytes: Range<Int>, of segment: Segment, at offset: Offset)
         throws(LogError)
     {
@@ -219,8 +218,7 @@ extension LogLoader {
     }
 
     /// Durably saves a copy of the records that log recovery is about to remove (`tail`). The copy goes to the
-    /// `SetAsideStore`, from which an operator can export removed records. Returns the directory for the copy's segment
-    /// files.
+    /// set-aside store. Returns the directory for the copy's segment files.
     @discardableResult
     private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
         guard let tail, let salvage else { return nil }

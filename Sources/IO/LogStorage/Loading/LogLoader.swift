@@ -8,7 +8,7 @@ internal import Records
 /// 1. Read the manifest, and finish interrupted operations.
 /// 2. Examine the segments.
 /// 3. Let the `RecoveryPlanner` decide which batches the log keeps. No batch is removed before this step.
-/// 4. Remove the other batches. The `RemovalPolicy` decides which of the removed bytes are saved for an operator.
+/// 4. Remove the other batches. The `RemovalPolicy` decides which of the removed bytes are set aside.
 /// 5. Restore the offsets, the leader epochs and the producer state.
 ///
 /// If a batch is corrupt and no other replica has an intact copy, the loader can repair the batch's header, or write a
@@ -85,8 +85,7 @@ struct LogLoader {
         return nil
     }
 
-    /// Returns true if there is evidence that the log's manifest file was synced to disk at some time in the past. The
-    /// manifest file lists the batches that the log must contain.
+    /// Returns true if there is evidence that the log's manifest file was synced to disk at some time in the past.
     ///
     /// - Parameter names: The names of the files that are in the log's directory now.
     private func hadManifest(_ names: [String]) -> Bool {

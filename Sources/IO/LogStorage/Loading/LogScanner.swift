@@ -4,7 +4,7 @@ internal import Ports
 internal import Records
 
 /// The scanner that verifies one segment during recovery. The scanner reads each batch and reports any damage. It also
-/// rebuilds the index entries, and the `LogSpan` values that describe the batches in the log's manifest file.
+/// rebuilds the index entries, and the spans.
 ///
 /// The scanner never changes the contents of the segment file. The `RecoveryPlanner` decides how to handle the damage.
 struct LogScanner {
@@ -24,7 +24,7 @@ struct LogScanner {
     private var epoch: LeaderEpoch?
 
     /// The corrections for corrupt batch headers, each with the offset of the affected batch. The scanner derives a
-    /// correction from the batch's CRC, or from the manifest file, which lists the batches that the log must contain.
+    /// correction from the batch's CRC, or from the manifest.
     private(set) var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     /// A description of the first invalid batch.
     private(set) var firstFault: String?
@@ -63,8 +63,8 @@ struct LogScanner {
             }
             break
         }
-        // `segment.spans` describes the batches that the segment should contain according to the log's manifest. The
-        // segment file may have fewer batches, so truncate `spans` at the point where the scan has ended.
+        // `segment.spans` comes from the manifest. The segment file may have fewer batches, so truncate `spans` at the
+        // point where the scan has ended.
         segment.spans.truncate(to: point, removedDigest: nil)
         scan.end = point
         return scan
@@ -190,8 +190,7 @@ struct LogScanner {
     ///
     /// - Parameter position: The byte position at which the corrupt range ends.
     /// - Parameter offset: The log offset at which the corrupt range ends.
-    /// - Parameter claim: The sequence of synced batches in which the range starts, as listed in the log's manifest
-    ///   file. Nil if that file lists no batches there.
+    /// - Parameter claim: The claim in which the range starts, or nil if the manifest claims no batches there.
     /// - Returns: Nil if the range would extend beyond the segment or beyond `claim`.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
@@ -205,8 +204,7 @@ struct LogScanner {
     /// Returns a `Fault` that marks everything from the scanner's position to the end of `claim` as corrupt. Returns
     /// nil if `claim` is nil or extends beyond the end of the segment file.
     ///
-    /// - Parameter claim: The entry of the log's manifest file that covers the scanner's position. The entry describes
-    ///   a range of batches that were synced to disk.
+    /// - Parameter claim: The claim that covers the scanner's position.
     private func damage(upToEndOf claim: LocatedSpan?) -> Fault? {
         guard let claim, claim.end.position <= search.end else { return nil }
         return damage(upTo: claim.end.position, claim.end.offset, claim)

@@ -4,7 +4,7 @@ public import Ports
 /// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner handles the
 /// request in three steps:
 ///
-/// 1. It calls `writeTail` to write the batches that are only in memory.
+/// 1. It calls `writeTail` to write the tail.
 /// 2. It passes the request to the directory's flusher, which syncs the files.
 /// 3. It passes the request to `PartitionLog.flushCompleted`.
 public struct FlushRequest: Sendable {
@@ -24,23 +24,21 @@ public struct FlushRequest: Sendable {
     let directoryChanges: Int
     let parentChanges: Int
     let epochsChanged: Int
-    /// The newest range of batches that this flush syncs to disk. After the flush, the end of this range can be stored
-    /// in the log's manifest file, which records how far the log is durable.
+    /// The newest span that this flush syncs to disk. After the flush, the end of this span can be stored in the
+    /// manifest.
     let lastSpan: LogSpan
     let manifest: ManifestFile.SyncRequest
     let journal: JournalProgress.Counts
-    /// The record batches that the log has buffered in memory. The flush must write these batches to the segment file
-    /// before it syncs that file.
+    /// The log's tail, which the flush must write to the segment file before it syncs that file.
     var tail: SegmentSnapshot?
-    /// True if the caller updates the log's manifest file itself, by using `PartitionLog.manifestUpdate`. The manifest
-    /// file records how far the log has been synced. If the value is false, `PartitionLog.flushCompleted` updates the
-    /// file.
+    /// True if the caller updates the log's manifest file itself, by using `PartitionLog.manifestUpdate`. If the value
+    /// is false, `PartitionLog.flushCompleted` updates the file.
     public var defersManifestWrite = false
 
-    /// True if this request has in-memory record batches that `writeTail` must still write to the segment file.
+    /// True if this request has a tail that `writeTail` must still write to the segment file.
     public var hasTail: Bool { tail?.isWritten == false }
 
-    /// Writes the log's in-memory batches to the segment file. Blocks the calling thread on disk I/O.
+    /// Writes the log's tail to the segment file. Blocks the calling thread on disk I/O.
     ///
     /// If this method throws, the batches stay in memory, and the caller must not pass this request to
     /// `PartitionLog.flushCompleted`.
@@ -48,7 +46,7 @@ public struct FlushRequest: Sendable {
         if let tail { try tail.writer.write(tail.tail) }
     }
 
-    /// Writes the in-memory batches, and syncs all files and paths on the calling thread. Blocks on disk I/O.
+    /// Writes the tail, and syncs all files and paths on the calling thread. Blocks on disk I/O.
     public func sync(on fileSystem: any FileSystem) throws(FileError) {
         try writeTail()
         for file in files { try file.sync() }
@@ -71,8 +69,8 @@ struct JournalProgress {
     /// The value that `current` had when the latest completed flush was requested. All changes up to these counts are
     /// synced to the segment files.
     private(set) var synced = Counts()
-    /// The log position after the last batch that is durable in the write-ahead journal. The value is nil until a batch
-    /// becomes durable in the journal, and a truncation of the log resets it to nil.
+    /// The log position after the last batch that is durable in the journal. The value is nil until a batch becomes
+    /// durable in the journal, and a truncation of the log resets it to nil.
     var durablePoint: LogPoint?
     /// The unsynced files of a log that was closed without a sync.
     var filesAtClose: [any File]?

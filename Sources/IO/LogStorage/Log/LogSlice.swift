@@ -22,16 +22,16 @@ public struct LogSlice: Sendable {
     public let end: Offset
     /// The size of the slice in bytes, or 0 if there is nothing to read.
     public let count: Int
-    /// The contents of the segment, including the batches that are only in memory, or nil if the slice is empty.
+    /// The contents of the segment, including its tail, or nil if the slice is empty.
     public let file: (any File)?
 
     public var isEmpty: Bool { count == 0 }
 
-    /// True if some of the slice's batches were buffered in memory at the time of the read.
+    /// True if some of the slice's batches were in the tail at the time of the read.
     public var reachesTail: Bool { file is SegmentSnapshot }
 
     /// Returns this slice of the log as chunks to send in a response. The bytes that are already in the segment file
-    /// become one file region. The batches that are still only in memory follow as further chunks.
+    /// become one file region. The batches of the tail follow as further chunks.
     ///
     /// - Parameter check: The verifier for the bytes of the file region.
     public func outgoingChunks(_ check: @autoclosure () -> FileRegionVerifier?) -> [OutgoingChunk] {

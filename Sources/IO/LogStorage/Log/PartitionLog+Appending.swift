@@ -20,9 +20,9 @@ extension PartitionLog {
         if producers != nil, batch.hasProducerID {
             let producerValidation = try producerValidation(on: batch, origin, mustStartAtZero)
             if case .duplicate(let earlier) = producerValidation {
-                // The original of this duplicate batch may still be buffered in memory. If buffering is now turned off
+                // The original of this duplicate batch may still be in the tail. If buffering is now turned off
                 // (`tailBudget` is nil), the caller assumes that the batch is in the segment file, and may acknowledge
-                // it at once. So write the buffered batches to the file first.
+                // it at once. So write the tail to the file first.
                 if tailBudget == nil { try writeTail() }
                 return .duplicate(of: earlier)
             }
@@ -218,7 +218,7 @@ extension PartitionLog {
             }
         }
         flushState.bytesSinceSnapshot += bytes.count
-        // If the log has batches in memory, the background flush that writes them also writes the index entries.
+        // If the log has a tail, the write-back that writes the tail also writes the index entries.
         if !hasTail { active.writeIndexes() }
     }
 

@@ -43,8 +43,7 @@ extension PartitionLog {
     /// corrupt bytes that the scan has found below the log start offset.
     ///
     /// The log's manifest file may list some of the segment's batches as unverified, for example because Apache Kafka
-    /// wrote them. In that case, this method replaces the segment's entries in the manifest with the results of the
-    /// scan.
+    /// wrote them. In that case, this method replaces the segment's spans in the manifest with the results of the scan.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan) else { return }
         let found = scan.deletedDamage.filter { new in

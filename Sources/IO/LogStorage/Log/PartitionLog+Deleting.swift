@@ -138,8 +138,8 @@ extension Segment {
 
     /// Returns the time since the segment file was last modified.
     ///
-    /// If the segment has batches in memory that are not written yet, the file is about to be modified, so the result
-    /// is zero. Writing these batches first is not an option, because retention must also work on a full disk.
+    /// If the segment has a tail, the file is about to be modified, so the result is zero. Writing the tail first is
+    /// not an option, because retention must also work on a full disk.
     private func ageOfFile(at now: Timestamp) throws(LogError) -> Duration {
         buffered == nil ? now - (try modificationTime()) : .zero
     }

@@ -98,7 +98,7 @@ extension PartitionLog {
             guard error.isNoSpace else { throw error }
         }
         // If the log's directory has unsynced changes, such as a new segment file, sync the directory before it is
-        // renamed. The next background flush could not sync the directory, because the flush would use the old path.
+        // renamed. The next write-back could not sync the directory, because the write-back would use the old path.
         if flushState.journal.hasUnsyncedCommits,
             flushState.directorySynced < flushState.directoryChanges
         {
@@ -122,15 +122,15 @@ extension PartitionLog {
 
     /// Closes a deleted or replaced log without syncing it, after its directory was renamed.
     ///
-    /// The log may still have batches in memory that it could not write because the disk was full. This method drops
-    /// these batches, because keeping them would keep the segment file open and its disk space in use.
+    /// The log may still have a tail that it could not write because the disk was full. This method drops the tail,
+    /// because keeping it would keep the segment file open and its disk space in use.
     public func closeWithoutSync() {
         active.discardTail()
         closeKeepingTail()
     }
 
-    /// Closes the log without syncing it, but keeps the batches that are still in memory because the disk was full. The
-    /// next background flush writes these batches, even though the log is closed.
+    /// Closes the log without syncing it, but keeps a tail that remains because the disk was full. The next write-back
+    /// writes the tail, even though the log is closed.
     private func closeKeepingTail() {
         local.manifest.endDeferredWrites()
         if flushState.journal.hasUnsyncedCommits, !isClosed {

@@ -6,7 +6,7 @@ internal import Records
 /// exceed the partition's epoch in the cluster metadata for two reasons:
 ///
 /// - The epoch in the batch header is corrupt. Log recovery can miss this corruption after a power failure, because the
-///   log's list of synced batches (the manifest file) may lack the last batches.
+///   manifest may lack the last batches.
 /// - The epoch is valid, but the cluster metadata was restored to an earlier state.
 ///
 /// These methods treat an epoch as valid if the manifest file or the leader epoch checkpoint listed it at startup.

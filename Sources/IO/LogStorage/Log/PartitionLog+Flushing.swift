@@ -108,8 +108,7 @@ extension PartitionLog {
     /// Calls `write` to update the log's manifest file, and postpones any error until `prepareCheckpoint` throws it. A
     /// "file not found" error is ignored.
     ///
-    /// Postponing the error is safe. The manifest only lists the log's segments and batches, and the records themselves
-    /// do not depend on this update.
+    /// Postponing the error is safe. The records themselves do not depend on this update.
     private func deferringFailure(_ write: () throws(LogError) -> Void) {
         do throws(LogError) {
             try write()
@@ -140,8 +139,8 @@ extension PartitionLog {
     /// Syncs the flush request's files and applies the result. Blocks on disk I/O.
     func complete(_ request: FlushRequest?) throws(LogError) {
         guard let request else { return }
-        // Write the in-memory batches separately from the sync, so that a full disk is not reported as a failed sync.
-        // After a failed write, the batches stay in memory and can be written later.
+        // Write the tail separately from the sync, so that a full disk is not reported as a failed sync. After a failed
+        // write, the batches stay in memory and can be written later.
         try onDisk { () throws(FileError) in try request.writeTail() }
         try syncing { () throws(FileError) in try request.sync(on: fileSystem) }
         flushCompleted(request)

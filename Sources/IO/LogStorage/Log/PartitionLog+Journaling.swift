@@ -4,7 +4,7 @@ internal import Model
 public import Ports
 
 /// A range of newly appended batches that are not durable yet. The broker makes these batches durable by copying them
-/// to the write-ahead journal and syncing the journal.
+/// to the journal and syncing the journal.
 public struct JournalCommit: Sendable {
     /// The size in bytes of the journal entries that `PartitionLog.encode` writes for these batches.
     public let encodedSize: Int
@@ -14,11 +14,11 @@ public struct JournalCommit: Sendable {
     let generation: Int
 }
 
-/// The methods that make appends durable through the log directory's journal, which is a write-ahead log (decision
-/// 0346). Here, to *commit* an append means to make it durable on this broker.
+/// The methods that make appends durable through the log directory's journal (decision 0346). Here, to *commit* an
+/// append means to make it durable on this broker.
 ///
-/// A commit copies the batches to the journal and advances the log's durable offset. A later flush writes the same
-/// batches to the segment files and syncs these files. After that flush, the journal no longer needs its copy.
+/// A commit copies the batches to the journal and advances the log's durable offset. A later write-back writes the same
+/// batches to the segment files and syncs these files. After the write-back, the journal no longer needs its copy.
 extension PartitionLog {
     /// True if the log must sync its own files, because writing to the journal would not make all changes durable. The
     /// journal stores only appended batches. It cannot restore other changes, such as a truncation, the creation of the
@@ -35,15 +35,15 @@ extension PartitionLog {
     public var isCommitted: Bool { durableOffset == logEndOffset && !needsFlush }
 
     /// The position up to which the log's batches are durable. A batch is durable once it has been synced to disk,
-    /// either in its segment file or in the write-ahead journal.
+    /// either in its segment file or in the journal.
     var committedPoint: LogPoint {
         let synced = local.syncedSpan.end
         guard let journaled = flushState.journal.durablePoint else { return synced }
         return synced.precedes(journaled) ? journaled : synced
     }
 
-    /// Prepares to make all appended batches durable by writing them to the write-ahead journal. The log's previous
-    /// `JournalCommit` must have finished before this call.
+    /// Prepares to make all appended batches durable by writing them to the journal. The log's previous `JournalCommit`
+    /// must have finished before this call.
     ///
     /// - Returns: The batches to write to the journal, or nil if the journal cannot be used. If the result is nil, the
     ///   caller must use `prepareFlush` instead.
@@ -114,13 +114,11 @@ extension PartitionLog {
 
     // MARK: Releasing entries
 
-    /// True if some batches of this log may be durable only in the write-ahead journal, because the segment files have
-    /// not been synced yet.
+    /// True if some batches of this log may be durable only in the journal, because the segment files have not been
+    /// synced yet.
     public var hasUnsyncedCommits: Bool { flushState.journal.hasUnsyncedCommits }
 
-    /// Returns a request to sync this log's segment files. Until that sync, the write-ahead journal may have the only
-    /// durable copy of some batches. After the sync, the journal can discard its copy. The request works even if the
-    /// log's directory was renamed.
+    /// Returns the request for this log's write-back. The request works even if the log's directory was renamed.
     ///
     /// Returns nil if all batches in the journal are already synced in the segment files. Also returns nil if the log
     /// is closed and has not kept its unsynced files open.
@@ -128,9 +126,9 @@ extension PartitionLog {
         guard hasUnsyncedCommits else { return nil }
         guard isClosed else {
             var request = prepareFlush()
-            // Sync the index files as part of this rate-limited background flush. The kernel could otherwise write the
-            // index files of all partitions in one burst, because partitions that grow at the same rate fill their
-            // index buffers at the same time.
+            // Sync the index files as part of this rate-limited write-back. The kernel could otherwise write the index
+            // files of all partitions in one burst, because partitions that grow at the same rate fill their index
+            // buffers at the same time.
             request?.files += active.writeIndexes(forSync: true)
             return request
         }
@@ -142,8 +140,8 @@ extension PartitionLog {
         return request
     }
 
-    /// Writes the in-memory batches to the segment file. Also flushes the log if the journal has the only durable copy
-    /// of some batches. Call this method before a truncation, because a truncation invalidates all of the log's journal
+    /// Writes the tail to the segment file. Also flushes the log if the journal has the only durable copy of some
+    /// batches. Call this method before a truncation, because a truncation invalidates all of the log's journal
     /// entries. Blocks on disk I/O.
     func syncJournaledBatches() throws(LogError) {
         try writeTail()

@@ -6,8 +6,7 @@ extension PartitionLog {
     /// The name of the manifest file in a log's directory.
     public static let manifestName = ManifestFile.name
 
-    /// The in-memory copy of the fixed-size first part of the log's manifest file. This part contains, for example, the
-    /// log's ID and the number of times that the log was truncated (`generation`).
+    /// The in-memory copy of the manifest's head.
     public var manifestHead: ManifestHead { local.manifest.head }
 
     // MARK: Health
@@ -39,16 +38,15 @@ extension PartitionLog {
         return health
     }
 
-    /// True if this log is damaged and will be replaced with a new copy of the leader's log. The log scrubber, which
-    /// checks logs for corruption, makes this decision. The log itself only stores the value and reports it in
-    /// `health`.
+    /// True if this log is damaged and will be rebuilt. The scrubber makes this decision. The log itself only stores
+    /// the value and reports it in `health`.
     public var isRepairedByRebuild: Bool {
         get { local.isRepairedByRebuild }
         set { local.isRepairedByRebuild = newValue }
     }
 
-    /// The corrupt offset ranges that the log scrubber (the background task that verifies logs) is checking or
-    /// repairing. The broker sets this property, and the log never adds a range by itself.
+    /// The corrupt offset ranges that the scrubber is checking or repairing. The broker sets this property, and the log
+    /// never adds a range by itself.
     ///
     /// Reading this property is cheaper than reading `health`, which examines the log's segments.
     public var corruptRanges: [CorruptRange] {
@@ -127,8 +125,8 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
     }
 
-    /// Stores in the log's manifest file which log directory has this log's write-ahead journal. If the log is later
-    /// moved to another log directory without the journal, the broker can detect the move at startup.
+    /// Stores in the log's manifest file which log directory has this log's journal. If the log is later moved to
+    /// another log directory without the journal, the broker can detect the move at startup.
     ///
     /// The change becomes durable with the log's next sync.
     public func setJournalDirectory(_ directory: DirectoryID) throws(LogError) {
@@ -226,8 +224,7 @@ extension PartitionLog {
     /// this replica fetched them (decision 0350). Emptying the log clears the value.
     public var needsRebuild: Bool { local.manifest.head.needsRebuild }
 
-    /// Durably records whether this replica must replace its log with a new copy of the leader's log. Blocks briefly on
-    /// disk I/O.
+    /// Durably records whether this replica must rebuild its log. Blocks briefly on disk I/O.
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }

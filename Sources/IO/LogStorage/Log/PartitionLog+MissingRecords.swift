@@ -10,8 +10,8 @@ internal import Records
 /// offset in that range fails. The log start offset does not skip the range. A repair later replaces the placeholder
 /// with a real segment.
 extension PartitionLog {
-    /// Inserts a placeholder segment, which has no files, for the missing records at `offsets`. The range must start
-    /// either directly after the last remaining batch of a segment, or before the log's first segment.
+    /// Inserts a placeholder for the missing records at `offsets`. The range must start either directly after the last
+    /// remaining batch of a segment, or before the log's first segment.
     ///
     /// - Parameter producers: The producer state at the start of `offsets`, if the caller has that state.
     func insertPlaceholder(
@@ -86,7 +86,7 @@ extension PartitionLog {
         try segment.openSealed(nextOffset: old.nextOffset, configuration)
         segment.spans = old.spans
         // The segment file has become shorter, and may now end within a batch. Remove only that partial batch. The
-        // background log scrubber finds any corrupt batches earlier in the file.
+        // scrubber finds any corrupt batches earlier in the file.
         let last =
             try segment.findRecordsEnd() ?? (
                 min(segment.recordsEnd, old.nextOffset - 1), segment.size
@@ -118,8 +118,7 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Marks the log as unreliable if its transaction state may be wrong. A follower replaces an unreliable log with a
-    /// new copy of the leader's log.
+    /// Marks the log as unreliable if its transaction state may be wrong. A follower rebuilds an unreliable log.
     ///
     /// Call this method after loading a producer snapshot and replaying the later records. If some of these records are
     /// missing and the log has transactional producers, the replay may have produced a wrong state.
@@ -142,7 +141,7 @@ extension PartitionLog {
 
     /// Returns the task that restores missing records from another replica's batches.
     ///
-    /// - Parameter placeholder: The empty segment that stands in for the missing records.
+    /// - Parameter placeholder: The placeholder for the missing records.
     func repairTask(for placeholder: Segment, isCompacted: Bool) -> MissingRecordsRepairTask {
         MissingRecordsRepairTask(
             placeholder, logStart: logStartOffset, isCompacted: isCompacted, epochs: epochs,

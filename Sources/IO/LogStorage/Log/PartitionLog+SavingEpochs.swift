@@ -7,8 +7,8 @@ internal import Records
 /// batches, even after a crash (decision 0508).
 ///
 /// An operator may mistakenly start Apache Kafka on the files of a crashed node, and Kafka relies on the checkpoint
-/// file being correct. Only the metadata log needs this protection. Kafka opens that log first, and a special
-/// subdirectory (`KafkaGuard`) then makes Kafka exit before it uses the partition logs.
+/// file being correct. Only the metadata log needs this protection. Kafka opens that log first, and the guard then
+/// makes Kafka exit before it uses the partition logs.
 extension PartitionLog {
     /// Like `append(replicated:now:)`, but first adds any new leader epochs to the leader epoch checkpoint file.
     ///

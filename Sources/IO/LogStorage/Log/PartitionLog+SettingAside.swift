@@ -9,8 +9,8 @@ extension PartitionLog {
         try checkOpen()
         guard offset < logEndOffset else { return nil }
         guard offset >= segments[0].baseOffset else { return wholeLog }
-        // Write the batches that are buffered in memory to the segment file first. The records will later be copied
-        // directly from that file, so the copy would otherwise lack these batches.
+        // Write the segment's tail to the segment file first. The records will later be copied directly from that file,
+        // so the copy would otherwise lack the tail's batches.
         try writeTail()
         let index = segmentIndex(for: offset)
         let segment = segments[index]

@@ -11,12 +11,12 @@ internal import Records
 /// and would not check the new batches below that point. One checkpoint write covers all partitions that are truncated
 /// together.
 ///
-/// Before the truncation changes any segment, it updates the manifest file, which lists the log's synced batches. The
-/// update removes the truncated batches from that list, and marks the checkpointed recovery point as outdated. Without
-/// this update, the next startup would conclude that the broker has lost synced data.
+/// Before the truncation changes any segment, it updates the manifest. The update withdraws the claims of the truncated
+/// batches, and marks the checkpointed recovery point as outdated. Without this update, the next startup would conclude
+/// that the broker has lost synced data.
 extension PartitionLog {
-    /// Prepares a truncation to `offset`, without removing any records. The log's manifest file lists the batches that
-    /// have been synced, and this method removes the batches from `offset` on from that list.
+    /// Prepares a truncation to `offset`, without removing any records. This method withdraws the claims of the batches
+    /// from `offset` on.
     ///
     /// The caller should follow these steps:
     ///
@@ -26,7 +26,7 @@ extension PartitionLog {
     /// 3. Call `truncate`. If the log has stayed unchanged during the manifest sync, `truncate` does not need to sync
     /// the manifest again.
     ///
-    /// If the caller never truncates the log, the next flush adds the batches to the manifest again.
+    /// If the caller never truncates the log, the next flush claims the batches again.
     ///
     /// - Returns: The manifest sync that the caller must perform, or nil if `truncate` has to do all the work.
     public func prepareTruncation(to offset: Offset) throws(LogError) -> ManifestSync? {
@@ -44,8 +44,7 @@ extension PartitionLog {
 
     /// Computes the result of a truncation to `offset`, without truncating the log.
     ///
-    /// - Returns: `point` is the new end of the log. `spans` lists the remaining batches of the truncated segment, as
-    ///   entries for the log's manifest file.
+    /// - Returns: `point` is the new end of the log. `spans` has the remaining spans of the truncated segment.
     private func remainingSpans(afterTruncatingTo offset: Offset) throws(LogError) -> (
         point: LogPoint, spans: SegmentSpans
     ) {
@@ -63,9 +62,9 @@ extension PartitionLog {
     /// - If `offset` is inside a batch, the whole batch is removed.
     /// - If the log has no records just below `offset`, the log normally ends directly after its last remaining batch.
     ///
-    /// - Parameter destination: A directory from which an operator can recover the removed records. This method moves
-    ///   only whole segments there. The caller must save the other removed records first, by running a
-    ///   `SetAsideCopyTask` for `tail(from: offset)` to completion.
+    /// - Parameter destination: The directory of a set-aside entry for the removed records. This method moves only
+    ///   whole segments there. The caller must save the other removed records first, by running a `SetAsideCopyTask`
+    ///   for `tail(from: offset)` to completion.
     @discardableResult
     public func truncate(
         to offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil
@@ -161,11 +160,10 @@ extension PartitionLog {
         try syncDirectory()
     }
 
-    /// Updates the log's manifest file before a truncation. The manifest lists the batches that the log must contain,
-    /// so this method durably removes the batches to be truncated from that list. It skips the write if
-    /// `prepareTruncation` has already removed them. Blocks on disk I/O.
+    /// Durably withdraws the claims of the batches that a truncation will remove. The method skips the write if
+    /// `prepareTruncation` has already withdrawn them. Blocks on disk I/O.
     ///
-    /// - Parameter span: The last range of batches that the truncation keeps.
+    /// - Parameter span: The last span that the truncation keeps.
     private func withdrawClaims(
         after span: LogSpan, lowersStart: Bool, by deadline: ManifestFile.Deadline = .now
     ) throws(LogError) {

@@ -43,7 +43,7 @@ extension PartitionLog {
     }
 
     /// Records that an offset gap between segments is a real loss of records. Call this method if another replica has
-    /// records in one of the `unconfirmedGaps`, which are the gaps that log recovery could not explain.
+    /// records in one of the `unconfirmedGaps`.
     ///
     /// The method marks the gap that ends at `offsets.upperBound`, and does nothing if the log no longer has that gap.
     /// Blocks on disk I/O.

@@ -17,9 +17,9 @@ internal import Records
 /// - `durableOffset`: the batches below it survive a power failure.
 /// - `logEndOffset`: the next offset to write.
 ///
-/// Writes use group commit. `append` writes to the page cache, or buffers small batches in memory. `prepareFlush`
-/// returns the buffered batches and the files that need a sync. The owner writes these batches and syncs these files on
-/// other threads. It then calls `flushCompleted`, which advances the durable offset.
+/// Writes use group commit. `append` writes to the page cache, or adds small batches to the tail. `prepareFlush`
+/// returns the tail and the files that need a sync. The owner writes the tail and syncs these files on other threads.
+/// It then calls `flushCompleted`, which advances the durable offset.
 ///
 /// The directory and its files are created lazily by the first append.
 public final class PartitionLog {
@@ -32,12 +32,12 @@ public final class PartitionLog {
         didSet { producers?.expiration = configuration.producerExpiration }
     }
 
-    /// The memory budget for buffering appended batches, or nil if each append must write its batches to the segment
-    /// file at once. A buffered batch exists only in memory. Before the caller acknowledges such a batch, it must make
-    /// the batch durable, either through the log directory's journal or by flushing the log.
+    /// The memory budget for the tail, or nil if each append must write its batches to the segment file at once. Before
+    /// the caller acknowledges a batch in the tail, it must make the batch durable, either through the log directory's
+    /// journal or by flushing the log.
     public var tailBudget: TailBudget?
 
-    /// The log's local segments, and the manifest file that lists which batches these segments must contain.
+    /// The log's local segments, and their manifest.
     let local: LocalLog
     var epochs = LeaderEpochCache()
     /// The leader epochs that log recovery has found only in batch headers. The log's manifest file and the leader

@@ -19,8 +19,7 @@ final class LocalLog {
     /// The last element of `segments`. Every request for the partition reads this segment. A separate property avoids
     /// the additional CPU cache miss of an access to the array.
     private(set) var active: Segment
-    /// Describes the last record batches that have been synced to disk. The log is synced up to the position
-    /// `syncedSpan.end`.
+    /// The last span that has been synced to disk. The log is synced up to the position `syncedSpan.end`.
     var syncedSpan: LogSpan
     /// A description of the data that this log has lost, or nil if no loss is known. The manifest file stores this
     /// value.
@@ -32,7 +31,7 @@ final class LocalLog {
     var unconfirmedOffsets: Range<Offset>? {
         didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
     }
-    /// The log's corrupt offset ranges. A background task (the log scrubber) is checking or repairing these ranges.
+    /// The log's corrupt offset ranges. The scrubber is checking or repairing these ranges.
     var corruptRanges: [CorruptRange] = []
     /// True if the log scrubber has decided to repair the `corruptRanges` by rebuilding the whole log from the leader.
     var isRepairedByRebuild = false
@@ -56,7 +55,7 @@ final class LocalLog {
         return max(0, segments.firstIndexAfter { $0.baseOffset > offset } - 1)
     }
 
-    /// Returns the runs of batches (`LogSpan`) whose end lies after `start` and before `end`.
+    /// Returns the spans whose end lies after `start` and before `end`.
     func spans(after start: LogPoint?, before end: LogPoint) -> [LogSpan] {
         segments[segmentIndex(for: start?.segment ?? .zero)...].flatMap { segment in
             segment.listedSpans.filter { start?.precedes($0.end) != false && $0.end.precedes(end) }
@@ -71,7 +70,7 @@ final class LocalLog {
     }
 
     /// Saves the position up to which the log is synced, and all pending manifest edits, in the manifest file. Only the
-    /// file's fixed-size first part (the head) is written. Returns the sequence number of the write.
+    /// head is written. Returns the sequence number of the write.
     @discardableResult
     func storeManifest(by deadline: ManifestFile.Deadline) throws(LogError) -> UInt64 {
         try manifest.store(by: deadline, claim: claim)
@@ -96,11 +95,10 @@ final class LocalLog {
     ///   the manifest with `ManifestFile.store` instead.
     func deferManifestWrite() -> Bool { manifest.deferStore(claim: claim) }
 
-    /// Writes the log's manifest file, so that the next flush can sync the file. The manifest lists the batches that
-    /// the log must contain.
+    /// Writes the log's manifest file, so that the next flush can sync the file.
     ///
-    /// This method updates the file's header, and rewrites the rest of the file only if necessary. If the disk is full,
-    /// the method skips the writes instead of throwing.
+    /// This method updates the head, and rewrites the body only if necessary. If the disk is full, the method skips the
+    /// writes instead of throwing.
     func prepareManifest() throws(LogError) {
         guard try storeManifestIfPossible(by: .nextCheckpoint) != nil else { return }
         let end = active.spans.end
@@ -121,11 +119,10 @@ final class LocalLog {
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the log's manifest in memory after a change to the segments. The manifest lists the batches that are
-    /// synced to disk. The next flush writes the manifest to its file.
+    /// Updates the log's manifest in memory after a change to the segments. The next flush writes the manifest to its
+    /// file.
     ///
-    /// Call this method if a segment was replaced or lost, or if a segment's summary of its batches (`Segment.spans`)
-    /// has changed.
+    /// Call this method if a segment was replaced or lost, or if a segment's spans have changed.
     ///
     /// - Parameter offsets: The offset range of the segments whose files have changed, or nil if no file has changed.
     func spansChanged(in offsets: Range<Offset>? = nil) {
@@ -141,11 +138,10 @@ final class LocalLog {
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // Update the manifest, which lists the log's synced batches.
+            // Update the manifest's claims.
             //
-            // The manifest has a section for older batches (the body) and a section for the newest batches. `claim`
-            // updates only the second section. A segment that is listed in both sections would thus be updated only in
-            // part. To prevent that, first remove the entries of the body's last segment.
+            // `claim` updates only the head. A segment that is listed in both the head and the body would thus be
+            // updated only in part. To prevent that, first remove the spans of the body's last segment.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)
@@ -154,14 +150,13 @@ final class LocalLog {
 
     // MARK: Withdrawing
 
-    /// Prepares the log's manifest file for a truncation of the log. The manifest lists the batches that are synced to
-    /// disk. This method makes two changes, which must both be durable before the truncation:
+    /// Prepares the log's manifest file for a truncation of the log. This method makes two changes, which must both be
+    /// durable before the truncation:
     ///
-    /// - It removes the batches that will be truncated from the manifest.
-    /// - It increments the manifest's `generation`. This invalidates the log's existing entries in the write-ahead
-    ///   journal.
+    /// - It withdraws the claims of the batches that will be truncated.
+    /// - It increments the manifest's `generation`. This invalidates the log's existing entries in the journal.
     ///
-    /// - Parameter span: The last range of batches that the truncation keeps.
+    /// - Parameter span: The last span that the truncation keeps.
     /// - Parameter oldEnd: The log end offset before the truncation.
     func withdraw(after span: LogSpan, oldEnd: Offset, by deadline: ManifestFile.Deadline = .now)
         throws(LogError)

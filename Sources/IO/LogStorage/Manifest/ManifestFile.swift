@@ -17,7 +17,7 @@ internal import Synchronization
 /// between writes.
 ///
 /// Only the log's event loop changes the manifest, except for two calls from other threads: a compaction calls
-/// `beginSwap`, and a background flush calls `writeDeferredHead`.
+/// `beginSwap`, and a write-back calls `writeDeferredHead`.
 final class ManifestFile: Sendable {
     /// The name of the manifest file. The name ends in `.deleted`, so that Apache Kafka removes the file when it loads
     /// the log. A manifest can therefore never describe segments that Kafka has changed.
@@ -45,13 +45,12 @@ final class ManifestFile: Sendable {
         var manifest: LogManifest
         /// True if the manifest file exists and starts with a valid `ManifestHead`.
         var exists = false
-        /// The manifest's head (its fixed-size first part) as it is stored in the file. The file has two copies of the
-        /// head (see `ProtectedBlock`).
+        /// The manifest's head as it is stored in the file. The file has two copies of the head (see `ProtectedBlock`).
         ///
         /// The value is nil if the head must be written again, for example because one of the copies is damaged or
         /// outdated.
         var storedHead: ManifestHead?
-        /// The sequence number of the last write to the manifest file. The number is stored with the file's header (see
+        /// The sequence number of the last write to the manifest file. The number is stored with the head (see
         /// `ProtectedBlock`).
         var written: UInt64 = 0
         var synced: UInt64 = 0
@@ -62,23 +61,20 @@ final class ManifestFile: Sendable {
         var created: UInt64 = 0
         /// The part of the manifest file that must not be overwritten.
         ///
-        /// The file's header points to a list of the log's older batches. An update writes a new list to unused space
-        /// in the file, and then points the header to the new list. The old list must stay intact until the header is
-        /// synced, because a crash could bring back the old header.
+        /// An update writes a new body to unused space in the file, and then points the head to the new body. The old
+        /// body must stay intact until the head is synced, because a crash could bring back the old head.
         ///
-        /// - `bytes`: The byte range that covers the current list and any old list that is still needed.
-        /// - `since`: The sequence number of the header write. Once that write is synced, `bytes` shrinks to the
-        ///   current list.
+        /// - `bytes`: The byte range that covers the current body and any old body that is still needed.
+        /// - `since`: The sequence number of the write of the head. Once that write is synced, `bytes` shrinks to the
+        ///   current body.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
-        /// True if the manifest file's list of older batches (the file's "body") no longer matches the log's segments,
-        /// and must be rewritten.
+        /// True if the body no longer matches the log's segments, and must be rewritten.
         var needsBody = false
-        /// A new version of the manifest file's list of older batches. The value is set while this version has been
-        /// written to the file but not yet synced.
+        /// A new body that has been written to the file but not yet synced, or nil if there is none.
         var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
         var isSwapping = false
-        /// The new version of the manifest file's fixed-size header, which `writeDeferredHead` must write later. Any
-        /// other write to the manifest file cancels that deferred write.
+        /// The new head, which `writeDeferredHead` must write later. Any other write to the manifest file cancels that
+        /// deferred write.
         var deferredHead: ManifestHead?
         /// True if a write to the manifest file may be left to a background thread (see `deferStore`). The value
         /// becomes false when the log is renamed or closed. Another log may then use the same path, and a late write
@@ -130,8 +126,7 @@ final class ManifestFile: Sendable {
     /// True if a power failure cannot remove the file.
     var isDurable: Bool { state.withLock { $0.exists && $0.synced >= $0.created } }
 
-    /// True if the current in-memory `ManifestHead` (the fixed-size first part of the manifest file) has been written
-    /// and synced, so that it would survive a power failure.
+    /// True if the current in-memory head has been written and synced, so that it would survive a power failure.
     var isHeadDurable: Bool {
         state.withLock { $0.storedHead == $0.manifest.head && $0.synced >= $0.written }
     }
@@ -140,7 +135,7 @@ final class ManifestFile: Sendable {
 
     /// The result of reading the file.
     struct Contents {
-        /// The manifest, or nil if the file is missing or empty, or if its header (`ManifestHead`) is invalid.
+        /// The manifest, or nil if the file is missing or empty, or if its head is invalid.
         var manifest: LogManifest?
         /// A description of the damage that the file has, if any.
         var damage: String?
@@ -203,11 +198,10 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the head
 
-    /// Makes the next `store` write the head (the fixed-size first part of the manifest file) even if the head has not
-    /// changed. Recovery calls this method after an unclean shutdown, when the head may not be durable.
+    /// Makes the next `store` write the head even if the head has not changed. Recovery calls this method after an
+    /// unclean shutdown, when the head may not be durable.
     ///
-    /// The rest of the file is already durable, because it is always synced before the head that refers to it is
-    /// written.
+    /// The body is already durable, because it is always synced before the head that refers to it is written.
     func requireRewriteOfHead() { state.withLock { $0.storedHead = nil } }
 
     /// Changes the manifest head in memory. The next `store` writes the change.
@@ -226,12 +220,11 @@ final class ManifestFile: Sendable {
         state.withLock { change(&$0.manifest) }
     }
 
-    /// Updates the log's manifest, which lists the batches that are synced to disk. The method first changes the copy
-    /// in memory. If this changes the manifest's head (the fixed-size block at the start of the file), the method
-    /// writes the head to the file.
+    /// Updates the log's manifest. The method first changes the copy in memory. If this changes the manifest's head,
+    /// the method writes the head to the file.
     ///
-    /// - Parameter claim: A closure that adds the log's synced batches to the manifest in memory. If the file turns out
-    ///   to be missing, the method calls the closure a second time and recreates the file.
+    /// - Parameter claim: A closure that claims the log's synced batches in the manifest in memory. If the file turns
+    ///   out to be missing, the method calls the closure a second time and recreates the file.
     /// - Returns: The sequence number of the latest write to the file. Each write has a higher number than the write
     ///   before it.
     @discardableResult
@@ -267,9 +260,8 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Writes the `ManifestHead` (the fixed-size first part of the manifest file) that `deferStore` has prepared. Any
-    /// thread may call this method. During the write, the log's event loop can still read and edit the `ManifestHead`
-    /// in memory.
+    /// Writes the head that `deferStore` has prepared. Any thread may call this method. During the write, the log's
+    /// event loop can still read and edit the head in memory.
     func writeDeferredHead() throws(LogError) {
         try fileLock.withLock { _ throws(LogError) in
             let next = state.withLock { state -> (head: ManifestHead, number: UInt64)? in
@@ -308,8 +300,7 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Empties the manifest file, which lists the batches that the log has on disk. Unlike a write, emptying the file
-    /// succeeds even on a full copy-on-write file system.
+    /// Empties the manifest file. Unlike a write, emptying the file succeeds even on a full copy-on-write file system.
     ///
     /// The next successful call of `store` writes the manifest again. If the broker restarts before that call, it
     /// recovers the log without a manifest.
@@ -326,7 +317,7 @@ final class ManifestFile: Sendable {
     /// If `isCheckpoint` is true, any unsynced change to the file requires a sync. Otherwise, only these unsynced
     /// changes require a sync:
     ///
-    /// - A change to the manifest's list of the log's older batches.
+    /// - A change to the manifest's body.
     /// - An urgent change, which has the deadline `Deadline.now` or `Deadline.nextFlush`.
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
@@ -357,12 +348,11 @@ final class ManifestFile: Sendable {
 
     /// Records that the flush for `request` has synced the log's segments and the manifest file.
     ///
-    /// The manifest file contains a list of the log's batch ranges (the body), and a header that points to that list.
-    /// The header may point to a new list only after the list has been synced. If this flush has synced a new list,
-    /// this method updates the pointer in the in-memory header.
+    /// The head may point to a new body only after the body has been synced. If this flush has synced a new body, this
+    /// method updates the pointer in the in-memory head.
     ///
-    /// - Parameter claim: A closure that records the synced batches in the manifest. The closure is called only if the
-    ///   flush has synced a new list.
+    /// - Parameter claim: A closure that claims the synced batches in the manifest. The closure is called only if the
+    ///   flush has synced a new body.
     func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
         let hasPendingBody = state.withLock { state in
             state.didSync(request.write)
@@ -385,9 +375,7 @@ final class ManifestFile: Sendable {
 
     /// Writes a new body of the manifest file if necessary. The next flush syncs the body.
     ///
-    /// The manifest file lists the log's batches in two parts: a fixed-size head for the newest batches, and a body for
-    /// the older batches. A new body is necessary if the head is full (`isHeadFull`), or if the stored body is
-    /// outdated.
+    /// A new body is necessary if the head is full (`isHeadFull`), or if the stored body is outdated.
     func prepareBody(isHeadFull: Bool, _ spans: () -> [LogSpan]) throws(LogError) {
         try withFileLock { state throws(LogError) in
             guard state.exists, state.pending == nil, state.needsBody || isHeadFull else { return }
@@ -403,13 +391,12 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Cancels a pending update of the batch list in the manifest file. This list (the manifest's *body*) describes all
-    /// but the newest batches of the log. An update is pending if it has been written but not synced.
+    /// Cancels a pending update of the body. An update is pending if it has been written but not synced.
     ///
     /// Call this method after a truncation or any other change to the log's segments, because the pending update still
     /// describes the old segments.
     ///
-    /// - Parameter isOutdated: True if the change also invalidates the list that is already synced. A new list must
+    /// - Parameter isOutdated: True if the change also invalidates the body that is already synced. A new body must
     ///   then be written.
     func abandonBody(isOutdated: Bool = false) {
         state.withLock { state in

@@ -2,8 +2,8 @@ internal import Bytes
 public import Ports
 
 extension ManifestHead {
-    /// Reads the header of a log's manifest, which is the file that lists the batches that the log must contain.
-    /// `directory` is the log's directory. Returns nil if the log has no valid manifest.
+    /// Reads the head of a log's manifest. `directory` is the log's directory. Returns nil if the log has no valid
+    /// manifest.
     public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
         -> ManifestHead?
     {
@@ -31,8 +31,8 @@ extension ManifestHead {
                 + "node with that version")
     }
 
-    /// Reads and decodes the fixed-size header (`ManifestHead`) of the log's manifest file in `directory`. The file
-    /// stores two copies of this header. Returns nil if the file is missing, or if neither copy has a valid checksum.
+    /// Reads and decodes the head of the log's manifest file in `directory`. The file stores two copies of the head.
+    /// Returns nil if the file is missing, or if neither copy has a valid checksum.
     private static func decodeFile(in directory: String, on fileSystem: any FileSystem)
         throws(FileError) -> Result<ManifestHead, DecodeError>?
     {

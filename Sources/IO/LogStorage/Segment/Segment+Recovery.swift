@@ -111,7 +111,7 @@ extension Segment {
     }
 
     /// Removes everything after `point`, and lets the segment accept appends again. The caller must then update
-    /// `spans`, which describes the offsets and leader epochs of the segment's batches.
+    /// `spans`.
     func truncate(to point: LogPoint) throws(LogError) {
         guard isOnDisk else { return }
         recents.removeAll()
@@ -208,8 +208,8 @@ extension Segment {
 
     /// Restores the segment's largest timestamp from the last time index entry. Retention needs this timestamp.
     ///
-    /// If that entry is wrong or missing, this method reads all batches to find the timestamp. The background integrity
-    /// scan (the scrubber) repairs the time index later.
+    /// If that entry is wrong or missing, this method reads all batches to find the timestamp. The scrubber repairs the
+    /// time index later.
     private func loadLargestTimestamp() throws(LogError) {
         maxTimestamp = timeIndex.last?.timestamp ?? .none
         offsetOfMaxTimestamp = timeIndex.last?.offset ?? baseOffset

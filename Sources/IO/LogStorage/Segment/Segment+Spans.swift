@@ -2,15 +2,9 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The methods that check a segment's batches against the log's manifest file, which lists the batches that the log
-/// must contain.
-///
-/// The manifest has one entry for each sequence of adjacent batches. Such a sequence is called a *span*. A span is
-/// *consecutive* if its offsets have no gaps, and *sparse* otherwise. For a sparse span, the manifest also stores a
-/// hash to verify the batches.
+/// The methods that check a segment's batches against the spans in the manifest.
 extension Segment {
-    /// The entries that the log's manifest file has for this segment. Each entry (`LogSpan`) describes a sequence of
-    /// adjacent batches.
+    /// The spans that the manifest has for this segment.
     var listedSpans: [LogSpan] {
         guard isMissing else { return spans.all }
         return [
@@ -90,9 +84,8 @@ extension Segment {
     /// Checks for corrupt base offsets and leader epochs in the byte range `bytes`. A batch's CRC does not cover these
     /// two fields. Blocks on disk I/O.
     ///
-    /// The log's manifest file divides the segment into runs of adjacent batches (`LogSpan`). If a run has offset gaps,
-    /// the manifest stores a hash of the run's base offsets and leader epochs. This method recomputes the hash, and
-    /// throws if it differs. Runs that have already passed this check are skipped.
+    /// For each sparse span, this method recomputes the digest, and throws if it differs from the manifest. Spans that
+    /// have already passed this check are skipped.
     func verifyDigests(in bytes: Range<Int>) throws(LogError) {
         try spans.forEach(in: bytes) { span throws(LogError) in
             guard span.digest != nil, !verifiedSpans.contains(span.start.position) else { return }
@@ -125,8 +118,7 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // Find the span that should contain `offset`. A span is a sequence of adjacent batches, as listed in the log's
-        // manifest file.
+        // Find the span that should contain `offset`.
         //
         // Search by `offset`, because `position` has not been verified yet. If a batch has a corrupt base offset, the
         // caller may have computed a `position` in the wrong span.
@@ -144,8 +136,7 @@ extension Segment {
         }
     }
 
-    /// Returns the corruption error for a batch whose offsets do not match the log's manifest file. That file lists the
-    /// batches that the log must contain.
+    /// Returns the corruption error for a batch whose offsets do not match the log's manifest file.
     static func misplacedBatch(at offset: Offset) -> LogError {
         .corruptBatch(.invalidOffsets(base: offset.rawValue, lastDelta: 0))
     }
@@ -176,8 +167,7 @@ extension Segment {
         return point
     }
 
-    /// Returns this segment's manifest entries as they would be after a truncation at `point`. The manifest is the file
-    /// that lists the log's batches. Each entry (`LogSpan`) describes a sequence of adjacent batches.
+    /// Returns this segment's spans as they would be after a truncation at `point`.
     func spans(upTo point: LogPoint) throws(LogError) -> SegmentSpans {
         var kept = spans
         var removedDigest: UInt64?
@@ -193,9 +183,7 @@ extension Segment {
 extension SegmentSpans {
     /// Returns true if the header of `batch`, which is at `point`, agrees with the log's manifest file.
     ///
-    /// Each manifest entry (`LogSpan`) describes a range of consecutive batches. For a range with offset gaps, the
-    /// entry includes a digest of the batch headers. If `batch` is the first batch of such a range, this method also
-    /// verifies the digest.
+    /// If `batch` is the first batch of a sparse span, this method also verifies the span's digest.
     func confirm(_ batch: RecordBatchHeader, at point: LogPoint, in file: any File) throws(LogError)
         -> Bool
     {
@@ -208,11 +196,11 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Hashes the headers of this sequence of batches in `file`. Returns true if the result differs from the expected
-    /// hash (`digest`), which comes from the log's manifest file.
+    /// Hashes the headers of this span in `file`. Returns true if the result differs from the expected hash (`digest`),
+    /// which comes from the log's manifest file.
     ///
-    /// Returns false if the hashes cannot be compared, because a header is unreadable or `digest` is nil. Only a
-    /// sequence with offset gaps has a `digest`.
+    /// Returns false if the hashes cannot be compared, because a header is unreadable or `digest` is nil. Only a sparse
+    /// span has a `digest`.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }
         return try Self.digest(of: bytes, in: file) ?? digest != digest

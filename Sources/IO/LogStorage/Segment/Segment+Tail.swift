@@ -1,12 +1,12 @@
 internal import Bytes
 internal import Ports
 
-/// A segment's in-memory batches (its tail), together with the `TailWriter` that appends them to the segment file. When
-/// this object is deallocated, it returns the tail's memory to the `TailBudget`.
+/// A segment's tail, together with the `TailWriter` that appends it to the segment file. When this object is
+/// deallocated, it returns the tail's memory to the `TailBudget`.
 final class BufferedTail {
     fileprivate(set) var tail: SegmentTail
     fileprivate let writer: TailWriter
-    /// The byte position in the segment up to which a flush of the in-memory batches has already been requested.
+    /// The byte position in the segment up to which a flush of the tail has already been requested.
     fileprivate var requestedEnd: Int
 
     fileprivate init(_ tail: SegmentTail, _ writer: TailWriter) {
@@ -20,20 +20,20 @@ final class BufferedTail {
     var snapshot: SegmentSnapshot { SegmentSnapshot(tail, writer) }
 }
 
-/// The segment's *tail*: the batches that an active segment keeps in memory until a flush writes them (decision 0509).
+/// The methods that manage an active segment's tail (decision 0509).
 extension Segment {
-    /// The number of bytes that are known to have been written to the segment file. The rest of the segment is buffered
-    /// in memory.
+    /// The number of bytes that are known to have been written to the segment file. The rest of the segment is in the
+    /// tail.
     var writtenSize: Int { buffered?.tail.start ?? size }
 
-    /// True if the batches that the segment buffers in memory (its tail) must be flushed at once. That is the case if
-    /// too many bytes were buffered since the last flush request.
+    /// True if the tail must be flushed at once. That is the case if too many bytes were buffered since the last flush
+    /// request.
     var hasLargeTail: Bool {
         buffered.map { $0.tail.end - $0.requestedEnd >= SegmentTail.urgentSize } ?? false
     }
 
-    /// Appends `bytes` to the segment's in-memory batches (its tail). Returns false if the tail would exceed its size
-    /// limit, or if `budget` has no space for the bytes.
+    /// Appends `bytes` to the segment's tail. Returns false if the tail would exceed its size limit, or if `budget` has
+    /// no space for the bytes.
     func buffer(_ bytes: SharedBytes, for file: any File, in budget: TailBudget) -> Bool {
         guard size - writtenSize + bytes.count <= SegmentTail.sizeMax else { return false }
         let target =
@@ -48,22 +48,22 @@ extension Segment {
         return true
     }
 
-    /// Returns a snapshot of the batches that are buffered in memory, so that a flush can write them to the segment
-    /// file. Returns nil if no batches are buffered.
+    /// Returns a snapshot of the tail, so that a flush can write it to the segment file. Returns nil if the segment has
+    /// no tail.
     func tailForFlush() -> SegmentSnapshot? {
         buffered?.requestedEnd = size
         return buffered?.snapshot
     }
 
-    /// Writes all batches that the segment buffers in memory to the segment file. If the write fails, the batches stay
-    /// in memory. Blocks the calling thread on disk I/O.
+    /// Writes the tail to the segment file. If the write fails, the tail stays in memory. Blocks the calling thread on
+    /// disk I/O.
     func writeTail() throws(LogError) {
         guard let buffered else { return }
         try onDisk { () throws(FileError) in try buffered.writer.write(buffered.tail) }
         self.buffered = nil
     }
 
-    /// Frees the memory of the buffered batches that have already been written to the segment file.
+    /// Frees the memory of the tail's batches that have already been written to the segment file.
     func trimTail() {
         guard let buffered else { return }
         let cost = buffered.tail.cost
@@ -72,11 +72,10 @@ extension Segment {
         if buffered.tail.isEmpty { self.buffered = nil }
     }
 
-    /// Discards the batches that are buffered in memory and have not been written to the segment file. Called when a
-    /// deleted or replaced log is closed.
+    /// Discards the tail. Called when a deleted or replaced log is closed.
     func discardTail() { buffered.take()?.writer.cancel() }
 
-    /// Returns the segment's bytes in `range`, including any bytes that are still only buffered in memory.
+    /// Returns the segment's bytes in `range`, including any bytes in the tail.
     func bytes(in range: Range<Int>) throws(LogError) -> SharedBytes {
         if let buffered, range.lowerBound >= buffered.tail.start {
             return SharedBytes(joining: buffered.tail.pieces(in: range))

@@ -13,8 +13,7 @@ internal import Records
 /// Invariants:
 ///
 /// - `size` is the valid length. Bytes beyond it remain from a failed write and are truncated before the next write.
-/// - Only the active segment can have a *tail* of batches in memory. The file has the bytes below `writtenSize`, and
-///   the tail has the rest.
+/// - Only the active segment can have a tail. The file has the bytes below `writtenSize`, and the tail has the rest.
 /// - Index entries point to batches below `size`.
 /// - Batch offsets are in `baseOffset ..< nextOffset`, and fit 31 bits relative to `baseOffset`.
 final class Segment {
@@ -22,8 +21,7 @@ final class Segment {
     let directory: String
     let fileSystem: any FileSystem
 
-    /// The total size in bytes of the segment's valid batches, including the batches that are still only buffered in
-    /// memory.
+    /// The total size in bytes of the segment's valid batches, including the tail.
     var size = 0
     /// The size of the segment file when this process loaded the log. The bytes up to this size must be verified
     /// against their checksums even if they are in the page cache. Another program may have changed these bytes, or may
@@ -49,21 +47,19 @@ final class Segment {
     /// The largest timestamp of the first batch, once known.
     var firstTimestamp: Timestamp?
 
-    /// The summary of the segment's batches that is stored in the log's manifest file. The summary divides the segment
-    /// into runs of consecutive batches, and describes each run with one `LogSpan`.
+    /// The segment's spans, which are stored in the manifest.
     var spans: SegmentSpans
-    /// The runs of batches (`LogSpan`) that have passed their integrity check and need no second check. Each run is
-    /// identified by its start position in the segment file.
+    /// The spans that have passed their integrity check and need no second check. Each span is identified by its start
+    /// position in the segment file.
     ///
-    /// The check happens when a run with offset gaps is first read. It hashes the batches' base offsets and leader
-    /// epochs, and compares the result with the hash in the log's manifest file.
+    /// The check happens when a sparse span is first read. It compares the span's digest with the digest in the
+    /// manifest.
     var verifiedSpans: Set<Int> = []
     /// The corrupt ranges that recovery has found and kept, in ascending order.
     var damage: [SegmentDamage] = []
     var recents = RecentBatchPositions()
     var hints = ReadPositionCache()
-    /// The newest batches of this segment, which are buffered in memory until they are written to the segment file. Nil
-    /// if all batches have been written.
+    /// The segment's tail, or nil if all batches have been written to the segment file.
     var buffered: BufferedTail?
 
     /// Whether the segment's `.log` file has been created.
@@ -104,15 +100,15 @@ final class Segment {
         PathName.join(directory, SegmentFileName(baseOffset, kind).description)
     }
 
-    /// Returns the segment's contents as a file. If some batches are still only in memory, the result is a read-only
-    /// view that includes these batches.
+    /// Returns the segment's contents as a file. If the segment has a tail, the result is a read-only view that
+    /// includes the tail.
     func file() throws(LogError) -> any File {
         if let buffered { return buffered.snapshot }
         return try fileWithoutTail()
     }
 
     /// Returns the segment's `.log` file, and opens the file if it is not open yet. Unlike the result of `file()`, this
-    /// file lacks the newest batches if they are still only in memory.
+    /// file lacks the tail.
     func fileWithoutTail() throws(LogError) -> any File {
         if let openFile { return openFile }
         let path = path(.log)
@@ -163,8 +159,7 @@ final class Segment {
     /// `batches` contains their headers in the same order. The caller must have checked the offsets and the size limit.
     /// If the write fails, the segment gets none of the batches, and the method tries to truncate any partial data.
     ///
-    /// - Parameter budget: The memory budget for buffering the batches, or nil if the batches must be written to the
-    ///   file at once.
+    /// - Parameter budget: The memory budget for the tail, or nil if the batches must be written to the file at once.
     func append(
         _ bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>,
         settings: LogConfiguration, bufferingIn budget: TailBudget?
@@ -175,8 +170,8 @@ final class Segment {
         let isBuffered = budget.map { buffer(bytes, for: file, in: $0) } == true
         // Preallocate disk blocks to make later syncs faster.
         //
-        // If this append only buffers its batches in memory, preallocation would add blocking disk I/O to the append.
-        // In that case, preallocate only if the topic config `preallocate` is true.
+        // If this append only adds its batches to the tail, preallocation would add blocking disk I/O to the append. In
+        // that case, preallocate only if the topic config `preallocate` is true.
         if settings.reservesAhead, !isBuffered || settings.preallocates {
             reserve(file, upTo: size + bytes.count, settings)
         }
@@ -257,8 +252,8 @@ final class Segment {
 
     // MARK: Sealing and releasing
 
-    /// Writes the in-memory batches and the indexes to their files, and frees the preallocated disk blocks. The time
-    /// index gets an entry for the segment's largest timestamp.
+    /// Writes the tail and the indexes to their files, and frees the preallocated disk blocks. The time index gets an
+    /// entry for the segment's largest timestamp.
     ///
     /// - Returns: The files that the caller must sync. Once they are synced, the segment can be opened without
     ///   recovery.

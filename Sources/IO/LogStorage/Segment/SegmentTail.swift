@@ -1,24 +1,23 @@
 internal import Bytes
 internal import Model
 
-/// The batches at the end of an active segment that are kept in memory and may not be in the segment's file yet
-/// (decision 0509). The bytes of each append stay in a separate immutable buffer (a *piece*), so a read can return
+/// A *tail*: the batches at the end of an active segment that are kept in memory and may not be in the segment's file
+/// yet (decision 0509). The bytes of each append stay in a separate immutable buffer (a *piece*), so a read can return
 /// these buffers without copying them.
 struct SegmentTail: Sendable {
-    /// The maximum total size in bytes of the batches that a segment keeps in memory.
+    /// The maximum size of a tail in bytes.
     static let sizeMax = 2 << 20
-    /// The size in bytes at which a segment's in-memory batches (its tail) must be flushed immediately.
+    /// The size in bytes at which a tail must be flushed immediately.
     static let urgentSize = 1 << 20
-    /// The estimated bytes of memory that each append needs for bookkeeping while its batches are buffered in memory.
-    /// The size of the batches is not included.
+    /// The estimated bytes of memory that each append needs for bookkeeping while its batches are in the tail. The size
+    /// of the batches is not included.
     private static let pieceOverhead = 80
-    /// The extra disk space that writing the in-memory batches may need, because a file grows by whole blocks.
+    /// The extra disk space that writing the tail may need, because a file grows by whole blocks.
     private static let blockSize = 4_096
 
-    /// The byte position in the segment at which these in-memory batches start. All earlier bytes are already in the
-    /// segment's file.
+    /// The byte position in the segment at which the tail starts. All earlier bytes are already in the segment's file.
     private(set) var start: Int
-    /// The byte position in the segment at which these in-memory batches end.
+    /// The byte position in the segment at which the tail ends.
     private(set) var end: Int
     /// The bytes of each append, with the byte position in the segment at which they end.
     private var pieces: [(end: Int, bytes: SharedBytes)] = []
@@ -27,8 +26,8 @@ struct SegmentTail: Sendable {
 
     var isEmpty: Bool { start == end }
 
-    /// The number of bytes that these in-memory batches use up in the log directory's memory budget (`TailBudget`). The
-    /// value is the size of the batches plus a bookkeeping overhead and one disk block.
+    /// The number of bytes that the tail uses up in the log directory's memory budget (`TailBudget`). The value is the
+    /// size of the batches plus a bookkeeping overhead and one disk block.
     var cost: Int {
         isEmpty ? 0 : Self.blockSize + end - start + pieces.count * Self.pieceOverhead
     }
@@ -45,8 +44,8 @@ struct SegmentTail: Sendable {
         pieces.append((end, bytes.detached()))
     }
 
-    /// Frees the buffered bytes below `position`, which is a byte position in the segment. Each append is stored as one
-    /// piece, and a piece that extends beyond `position` is kept whole.
+    /// Frees the pieces below `position`, which is a byte position in the segment. A piece that extends beyond
+    /// `position` is kept whole.
     mutating func removePieces(upTo position: Int) {
         let count = pieces.firstIndexAfter { $0.end > position }
         guard count > 0 else { return }
@@ -54,13 +53,12 @@ struct SegmentTail: Sendable {
         pieces.removeFirst(count)
     }
 
-    /// Returns the bytes that are buffered in memory for the byte range `range` of the segment. The bytes are not
-    /// copied.
+    /// Returns the tail's bytes for the byte range `range` of the segment. The bytes are not copied.
     func pieces(in range: Range<Int>) -> [SharedBytes] {
         var found: [SharedBytes] = []
         guard !range.isEmpty else { return found }
         // Fast path: most reads request exactly the bytes of the most recent append, to send them to a follower or to
-        // copy them to the write-ahead journal.
+        // copy them to the journal.
         if range.upperBound == end, let last = pieces.last, last.bytes.count == range.count {
             return [last.bytes]
         }

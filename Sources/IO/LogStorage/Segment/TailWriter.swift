@@ -2,14 +2,14 @@ internal import Bytes
 internal import Ports
 internal import Synchronization
 
-/// Appends a segment's in-memory batches to the segment's file. Both the log's event loop and background flushes use
-/// this writer. A lock serializes the writes, and is never held during a sync.
+/// Appends a segment's tail to the segment's file. Both the log's event loop and write-backs use this writer. A lock
+/// serializes the writes, and is never held during a sync.
 ///
-/// The event loop sometimes changes the file directly, and a pending background flush must not overwrite such a change.
+/// The event loop sometimes changes the file directly, and a pending write-back must not overwrite such a change.
 /// Before the change, the event loop must therefore do one of the following:
 ///
-/// - Write all in-memory batches, so that the pending flush has nothing left to write.
-/// - Cancel this writer, so that the pending flush skips its write.
+/// - Write the whole tail, so that the pending write-back has nothing left to write.
+/// - Cancel this writer, so that the pending write-back skips its write.
 final class TailWriter: Sendable {
     let file: any File
     let budget: TailBudget
@@ -25,8 +25,8 @@ final class TailWriter: Sendable {
     /// The byte position up to which the file has the segment's batches. Reading it never blocks.
     var writtenEnd: Int { written.load(ordering: .acquiring) }
 
-    /// Writes the bytes of `tail` (the segment's in-memory batches) that are not in the file yet. If the disk is full,
-    /// the write uses the disk space that the `TailBudget` has reserved. Blocks on disk I/O.
+    /// Writes the bytes of `tail` that are not in the file yet. If the disk is full, the write uses the disk space that
+    /// the `TailBudget` has reserved. Blocks on disk I/O.
     ///
     /// A failed write may leave some of these bytes in the file. No cleanup is needed, because the next attempt writes
     /// the same bytes at the same position.
@@ -51,8 +51,7 @@ final class TailWriter: Sendable {
     func cancel() { isCancelled.withLock { $0 = true } }
 }
 
-/// An immutable view of a segment. The view combines the segment file with the newest batches, which are buffered in
-/// memory (`tail`). Any thread can read the view.
+/// An immutable view of a segment. The view combines the segment file with the tail. Any thread can read the view.
 final class SegmentSnapshot: File {
     let tail: SegmentTail
     let writer: TailWriter
@@ -64,7 +63,7 @@ final class SegmentSnapshot: File {
 
     var path: String { writer.file.path }
 
-    /// True if all in-memory batches in `tail` have also been written to the segment file.
+    /// True if all batches in `tail` have also been written to the segment file.
     var isWritten: Bool { writer.writtenEnd >= tail.end }
 
     func size() -> Int64 { Int64(tail.end) }

@@ -3,7 +3,7 @@ internal import Model
 public import Ports
 public import Records
 
-/// An iterator over batches that were removed from a log and saved in a separate directory ("set aside").
+/// An iterator over the batches of a set-aside entry.
 ///
 /// The iterator returns the valid batches. If a batch header has a flipped bit, the iterator returns a corrected batch.
 /// It skips all other corrupt bytes, and counts them in `corruptBytes`. The iterator never changes a file. Its methods

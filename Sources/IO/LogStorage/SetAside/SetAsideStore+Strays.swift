@@ -29,11 +29,10 @@ extension SetAsideStore {
         return entries
     }
 
-    /// Moves the log at `source` into this store if an interrupted rebuild has left that log behind. This store keeps
-    /// removed data for an operator.
+    /// Moves the log at `source` into this store if an interrupted rebuild has left that log behind.
     ///
-    /// A rebuild replaces a replica's log with a fresh copy from the leader. If the process stops during or just after
-    /// the replacement, the old log stays on disk in a directory that is marked as deleted.
+    /// If the process stops during or just after the swap of a rebuild, the old log stays on disk in a directory that
+    /// is marked as deleted.
     ///
     /// To recognize this case, the method searches all log directories for the log that replaced `source`. The manifest
     /// file of the replacement records whether a rebuild created it.

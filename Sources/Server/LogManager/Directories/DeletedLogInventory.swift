@@ -171,8 +171,7 @@ package final class DeletedLogInventory: Sendable {
         return expected.id == stored.entry.id ? id : nil
     }
 
-    /// Creates the `SetAsideEntry` for a log of a deleted topic. The entry describes the log in the set-aside store,
-    /// which is the area on disk that keeps removed logs.
+    /// Creates the `SetAsideEntry` for a log of a deleted topic.
     private static func newEntry(
         for name: TopicPartition, topicID: TopicID, at time: Timestamp
     ) -> SetAsideEntry {

@@ -10,7 +10,7 @@ package struct FileSystemUsage: Equatable, Sendable {
         /// Free space is low. The node deletes these dispensable files:
         ///
         /// - deleted segments and deleted logs that are waiting for `file.delete.delay.ms`
-        /// - saved copies of removed records, if these copies are kept only for diagnosis
+        /// - set-aside entries that are kept only for diagnosis
         /// - local segments that are also in tiered storage
         case low
         /// The node removes all files that it can lose without harm, as for the case `low` above. It also removes the

@@ -17,14 +17,14 @@ package final class LogDirectoryHandle: Sendable {
     package let path: String
     /// The thread for syncs and checkpoints. Acknowledgements wait for it, and it is monitored for stalls.
     package let flusher: any Flusher
-    /// The thread on which background flushes write the logs' in-memory batches and manifest files.
+    /// The thread on which write-backs write the logs' tails and manifest files.
     let writer: any Flusher
     /// The thread for slow background work, such as deleting and copying files.
     package let background: any Flusher
     /// The threads for compaction, scrubbing and repair.
     package let cleanerThreads: CleanerThreadPool
-    /// The directory's write-ahead journal: a file that all logs in the directory share in order to make small appends
-    /// durable. If the value is nil, each log makes its appends durable by syncing its own segment file.
+    /// The directory's journal. If the value is nil, each log makes its appends durable by syncing its own segment
+    /// file.
     package let journal: Journal?
     let writeBack: WriteBackScheduler
     /// The logs of deleted topics that this directory retains.
@@ -120,8 +120,7 @@ package final class LogDirectoryHandle: Sendable {
         set { storedReserve.withLock { $0 = newValue } }
     }
 
-    /// The memory budget for small batches that the logs have not yet written to their segment files, or nil while disk
-    /// space is scarce.
+    /// The memory budget for the logs' tails, or nil while disk space is scarce.
     package var tailBudget: TailBudget? {
         isLowOnSpace ? nil : storedReserve.withLock { $0?.tails }
     }
@@ -167,8 +166,8 @@ package final class LogDirectoryHandle: Sendable {
     func applyMeasurement(_ usage: FileSystemUsage) throws(FileError) -> Bool {
         low.store(usage.pressure >= .low, ordering: .relaxed)
         guard isFull, hasSpaceForAppends(usage) else { return false }
-        // The directory stays marked as full until the logs have written all batches that they hold in memory, because
-        // these batches need the free space before any new append does.
+        // The directory stays marked as full until the logs have written their tails, because the tails need the free
+        // space before any new append does.
         guard reserve?.tails.usedBytes ?? 0 == 0 else { return false }
         try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
@@ -228,9 +227,8 @@ package final class LogDirectoryHandle: Sendable {
     /// Takes the directory offline after an I/O error. While the broker runs, all components report their I/O errors
     /// through this method. The method can be called on any thread. Only the first call has an effect.
     ///
-    /// - Parameter shard: The event loop that handles the failure. Any of the broker's shards (the event loops that own
-    ///   partitions) can do this. The shard reports the failure to the controller, and makes every shard take its
-    ///   replicas in this directory offline.
+    /// - Parameter shard: The event loop that handles the failure. Any of the broker's shards can do this. The shard
+    ///   reports the failure to the controller, and makes every shard take its replicas in this directory offline.
     package func fail(
         _ cause: LogError, in partition: TopicPartition? = nil, log: Log,
         notifying shard: LoopBound<any LogMaintainer>
@@ -256,7 +254,7 @@ package final class LogDirectoryHandle: Sendable {
     /// system.
     private static let diskToJournalRatio: Int64 = 16
 
-    /// Opens the directory's write-ahead journal for new entries. Blocks on disk I/O.
+    /// Opens the directory's journal for new entries. Blocks on disk I/O.
     ///
     /// Opening the journal discards its old entries. The caller must first replay these entries into the logs and sync
     /// the logs.
@@ -278,16 +276,16 @@ package final class LogDirectoryHandle: Sendable {
         } catch {
             guard error.isNoSpace else { throw error }
             if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
-            // Ensure that the write-ahead journal's file exists, using reserved disk space because the disk is full.
-            // The logs in this directory will refer to the journal in their manifest files. If the journal's file were
-            // missing at the next startup, the broker would conclude that these logs have lost data.
+            // Ensure that the journal's file exists, using reserved disk space because the disk is full. The logs in
+            // this directory will refer to the journal in their manifest files. If the journal's file were missing at
+            // the next startup, the broker would conclude that these logs have lost data.
             guard try !JournalFile.hasHeader(in: path, on: node.world.fileSystem) else { return }
             try withReserve { () throws(LogError) in try emptyClosedJournal(node) }
         }
     }
 
-    /// Empties the file of the write-ahead journal, or creates the file if it is missing. Does nothing while the
-    /// journal is open. Blocks on disk I/O.
+    /// Empties the file of the journal, or creates the file if it is missing. Does nothing while the journal is open.
+    /// Blocks on disk I/O.
     func emptyClosedJournal(_ node: Node) throws(LogError) {
         guard journal?.isOpen == false else { return }
         try JournalFile.releaseAllGroups(

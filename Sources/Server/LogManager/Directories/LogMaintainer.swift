@@ -30,8 +30,8 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close.
     func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void)
-    /// For each log directory, the logs that are incomplete or damaged. While a directory has such a log, it is not
-    /// safe to switch the broker from Martlet to Apache Kafka.
+    /// For each log directory, the logs that are incomplete or damaged. While a directory has such a log, its hand-over
+    /// is not safe.
     var handOverObstacles: [DirectoryID: [HandOverObstacle]] { get }
 }
 

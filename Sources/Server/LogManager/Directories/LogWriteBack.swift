@@ -3,20 +3,19 @@ internal import Model
 internal import Ports
 package import ServerCore
 
-/// Flushes logs to disk in the background (decision 0509). There is one instance for each pair of an event loop and a
-/// log directory. The directory's `WriteBackScheduler` decides when a log is flushed.
+/// Performs the write-backs of logs (decision 0509). There is one instance for each pair of an event loop and a log
+/// directory. The directory's `WriteBackScheduler` decides when a log is flushed.
 ///
-/// A log is flushed to advance its recovery point, or to free space in the journal. The journal is the directory's
-/// write-ahead file, which must keep a copy of a log's recent batches until the log is flushed.
+/// A log is flushed to advance its recovery point, or to free space in the journal.
 ///
 /// The event loop prepares a flush, and other threads run its four steps:
 ///
-/// 1. The directory's writer thread writes the log's in-memory batches to the segments.
+/// 1. The directory's writer thread writes the log's tail to the segments.
 /// 2. The flusher thread syncs the segments.
 /// 3. The writer thread records in the log's manifest file how far the log is now synced.
 /// 4. The flusher thread syncs the manifest file.
 package final class LogWriteBack {
-    /// One pending flush of one log, which has an entry in the directory's `WriteBackQueue`.
+    /// One pending write-back of one log, which has an entry in the directory's `WriteBackQueue`.
     private final class Job {
         let id: WriteBackScheduler.EntryID
         let replica: any FlushableReplica
@@ -65,9 +64,9 @@ package final class LogWriteBack {
 
     // MARK: Requests
 
-    /// Queues a background flush of the replica's log. Call this method before the log's new batches are submitted to
-    /// the journal. The journal then keeps these batches until the flush has made them durable in the log's own segment
-    /// files.
+    /// Queues a write-back of the replica's log. Call this method before the log's new batches are submitted to the
+    /// journal. The journal then keeps these batches until the write-back has made them durable in the log's own
+    /// segment files.
     package func addJournaledCommit(of replica: any FlushableReplica) {
         let job = waitingJob(of: replica)
         if !job.retainsJournal {
@@ -81,18 +80,18 @@ package final class LogWriteBack {
         }
     }
 
-    /// Stores the current time in `lastCommit`, and starts the background flushes that are due. Call this method when
-    /// the log directory starts the disk I/O that makes new appends durable.
+    /// Stores the current time in `lastCommit`, and starts the write-backs that are due. Call this method when the log
+    /// directory starts the disk I/O that makes new appends durable.
     ///
-    /// A recent `lastCommit` means that the directory is busy with appends. Background flushes run more slowly in a
-    /// busy directory than in an idle directory.
+    /// A recent `lastCommit` means that the directory is busy with appends. Write-backs run more slowly in a busy
+    /// directory than in an idle directory.
     package func commitsStarted() {
         lastCommit = loop.now
         advance()
     }
 
     /// Flushes one log, so that log recovery does not have to validate its records after a crash. This flush has
-    /// priority over the queued background flushes of other logs.
+    /// priority over the queued write-backs of other logs.
     package func checkpointNow(_ replica: any FlushableReplica, _ done: @escaping () -> Void) {
         addCheckpoint(of: replica, for: .urgent, done)
         advance()
@@ -146,8 +145,8 @@ package final class LogWriteBack {
         return job
     }
 
-    /// Starts the log directory's background flushes that are due, and sets a timer for the later flushes. All event
-    /// loops share the directory's flush queue, so this method can also start flushes that another loop has queued.
+    /// Starts the log directory's write-backs that are due, and sets a timer for the later write-backs. All event loops
+    /// share the directory's `WriteBackQueue`, so this method can also start write-backs that another loop has queued.
     func advance(firedTimer: Instant? = nil) {
         let (tails, descriptors) = (
             directory.reserve?.tails, context.node.world.fileSystem.descriptorPressure
@@ -312,8 +311,7 @@ package final class LogWriteBack {
         }
     }
 
-    /// Syncs the manifest files of several logs, as the last step of flushing these logs. Each job is the flush of one
-    /// log.
+    /// Syncs the manifest files of several logs, as the last step of flushing these logs.
     ///
     /// - Parameter syncs: One element for each job. The element is nil if the log's manifest file needs no sync.
     private func syncManifests(_ syncs: [ManifestSync?], of jobs: [Job]) {
@@ -337,8 +335,8 @@ package final class LogWriteBack {
         }
     }
 
-    /// Queues `job`, an unfinished flush of one log, so that the flush is tried again. Until the flush succeeds, the
-    /// write-ahead journal keeps its copy of the log's unsynced batches.
+    /// Queues `job` for a retry. Until the write-back succeeds, the journal keeps its copy of the log's unsynced
+    /// batches.
     private func requeue(_ job: Job, for reason: WriteBackScheduler.Queue.Reason) {
         let key = ObjectIdentifier(job.log)
         if runningCheckpoints[key] === job { runningCheckpoints[key] = nil }
@@ -349,9 +347,8 @@ package final class LogWriteBack {
 
     /// Removes the jobs whose logs are flushed, or whose directory has failed.
     private func finish(_ finished: [Job]) {
-        // If the directory has failed, close its write-ahead journal before finishing the jobs. Otherwise, the journal
-        // could discard its copies of the jobs' batches, although these batches may never have been synced to their
-        // segments.
+        // If the directory has failed, close its journal before finishing the jobs. Otherwise, the journal could
+        // discard its copies of the jobs' batches, although these batches may never have been synced to their segments.
         //
         // The thread that detected the failure also closes the journal, but may not have done so yet.
         if directory.isOffline { directory.journal?.close() }

@@ -34,7 +34,7 @@ package struct PartitionSyncRequest {
         self.log = log
     }
 
-    /// Frees the in-memory batches that this sync request has written to the segment file.
+    /// Frees the batches of the tail that this sync request has written to the segment file.
     mutating func freeWrittenTail() { log.freeWrittenTail(of: &ticket) }
 
     /// True if the log was deleted or its replica moved to another directory.

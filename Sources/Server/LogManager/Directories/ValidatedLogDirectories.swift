@@ -46,8 +46,7 @@ package struct LockedLogDirectory: Sendable {
         }
     }
 
-    /// Creates the `KafkaGuard`, a subdirectory that keeps Apache Kafka from starting on this log directory (decision
-    /// 0508). Blocks on disk I/O.
+    /// Creates the guard (decision 0508). Blocks on disk I/O.
     package func createGuard(_ node: Node) throws(LogError) {
         try handle.withReserve { () throws(LogError) in
             try directory.createGuard(salt: node.newJournalSalt())

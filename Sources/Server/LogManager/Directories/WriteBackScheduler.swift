@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// Schedules the background flushes of one log directory (decision 0509). All event loops share the scheduler and its
+/// Schedules the write-backs of one log directory (decision 0509). All event loops share the scheduler and its
 /// `WriteBackQueue`.
 ///
 /// When a log is due for a flush, the scheduler calls the `LogWriteBack` on the log's event loop to flush the log.
@@ -26,8 +26,7 @@ final class WriteBackScheduler: Sendable {
         var queue = Queue()
         var owners: [LoopBound<LogWriteBack>] = []
         var lastCommit = Instant.zero
-        /// The time at which the earliest pending timer for starting background flushes fires, or nil if no timer is
-        /// set.
+        /// The time at which the earliest pending timer for starting write-backs fires, or nil if no timer is set.
         var wakeTime: Instant?
         var isStopping = false
         var isClosed = false
@@ -49,9 +48,9 @@ final class WriteBackScheduler: Sendable {
 
     /// Queues a flush of a log. If a flush of the log is already queued, this method adds `reason` to that flush.
     ///
-    /// The reason `.journaledCommit` has a second effect: the write-ahead journal keeps all new entries until the flush
-    /// has succeeded. Call this method with that reason before a log writes batches to the journal. Otherwise, the
-    /// journal could discard the only durable copy of these batches.
+    /// The reason `.journaledCommit` has a second effect: the journal keeps all new entries until the flush has
+    /// succeeded. Call this method with that reason before a log writes batches to the journal. Otherwise, the journal
+    /// could discard the only durable copy of these batches.
     func add(_ id: EntryID, for reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             let position = reason == .journaledCommit ? journal?.retainGroups() : nil
@@ -71,8 +70,8 @@ final class WriteBackScheduler: Sendable {
 
     /// Queues a failed flush of a log for a retry.
     ///
-    /// A broker that is stopping does not retry the flush. The log's unflushed batches then stay in the write-ahead
-    /// journal, and the next startup recovers them from there.
+    /// A broker that is stopping does not retry the flush. The log's unflushed batches then stay in the journal, and
+    /// the next startup recovers them from there.
     func flushFailed(_ id: EntryID, waitingFor reason: Queue.Reason, now: Instant) {
         state.withLock { state in
             state.queue.flushFailed(id, waitingFor: reason, now: now)

@@ -45,8 +45,7 @@ package final class DiskSpaceMonitor: Sendable {
         }
     }
 
-    /// Starts the periodic measurements of disk space. Call this method on the event loop that replays the metadata log
-    /// (`metadataLoop`).
+    /// Starts the periodic measurements of disk space. Call this method on the metadata loop.
     package func start() { scheduleCheck(lowCheckCount: 0) }
 
     /// Called once the logs in `directories` are open. From then on, the monitor may free space in these directories,
@@ -110,8 +109,8 @@ package final class DiskSpaceMonitor: Sendable {
                 return directory.fail(error, log: node.log, notifying: shards[0])
             }
             // A resource shortage, such as too many open files, is not a disk failure, so keep the directory online.
-            // The directory also works without its write-ahead journal: each log then makes its appends durable by
-            // syncing its own files.
+            // The directory also works without its journal: each log then makes its appends durable by syncing its own
+            // files.
             node.log.error("journalOpenFailed", ["directory": directory.path, "cause": error])
         }
     }

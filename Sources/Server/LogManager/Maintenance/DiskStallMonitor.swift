@@ -6,7 +6,7 @@ package import ServerCore
 internal import Telemetry
 
 /// Detects log directories in which a sync is stalled, and moves load away from them until the sync completes
-/// (docs/design/storage.md). Runs on the event loop that replays the metadata log.
+/// (docs/design/storage.md). Runs on the metadata loop.
 ///
 /// Normally, only the replicas in the stalled directory leave their ISRs. The whole broker requests to be fenced in two
 /// cases:

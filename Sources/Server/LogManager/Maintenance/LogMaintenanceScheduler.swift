@@ -91,8 +91,8 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Journals
 
-    /// Empties the write-ahead journal of each log directory during shutdown, by running all pending log flushes.
-    /// Syncing only the open logs would not be enough, because a journal can also hold batches of a deleted log.
+    /// Empties the journal of each log directory during shutdown, by running all pending write-backs. Syncing only the
+    /// open logs would not be enough, because a journal can also hold batches of a deleted log.
     ///
     /// - Parameter done: Receives the directories whose journal could not be emptied. The next startup must replay
     ///   these journals.
@@ -112,8 +112,8 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Closes the write-ahead journal and the background flush scheduler of each log directory. Closing these objects
-    /// releases their references to the broker's shards (event loops).
+    /// Closes the journal and the write-back scheduler of each log directory. Closing these objects releases their
+    /// references to the broker's shards.
     package func closeJournals() {
         for open in directories {
             open.handle.journal?.close()
@@ -313,9 +313,8 @@ package final class LogMaintenanceScheduler {
 
     /// Closes all logs, empties the journals, and writes the checkpoint files and the clean shutdown marker.
     ///
-    /// While the node runs, each log directory contains a guard subdirectory, which prevents Apache Kafka from starting
-    /// on that log directory (`KafkaGuard`, decision 0508). After writing the marker, this method removes the guard
-    /// from each log directory that Kafka can safely use. The other log directories keep their guards.
+    /// After writing the marker, this method removes the guard (decision 0508) from each log directory that Kafka can
+    /// safely use. The other log directories keep their guards.
     package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
@@ -392,8 +391,7 @@ package final class LogMaintenanceScheduler {
 }
 
 extension Log {
-    /// Logs a warning that a clean shutdown has left the `KafkaGuard` in `directory`. The guard is a subdirectory that
-    /// prevents Apache Kafka from starting on the log directory.
+    /// Logs a warning that a clean shutdown has left the guard in `directory`.
     ///
     /// - Parameter obstacles: The reasons why the shutdown could not remove the guard.
     fileprivate func guardKept(in directory: String, _ obstacles: [HandOverObstacle]) {

@@ -3,7 +3,7 @@ public import Model
 /// A range of offsets that a replica does not serve, because the range is corrupt or may be corrupt.
 ///
 /// The range goes through these states:
-/// - Suspected: The log scrubber (the background task that verifies logs) still has to check the range.
+/// - Suspected: The scrubber still has to check the range.
 /// - Being repaired: The scrubber has confirmed the corruption.
 /// - Unrepaired: No replica could supply the records. The range becomes suspected again when the leader changes or
 ///   another replica comes back online.
@@ -14,8 +14,7 @@ public struct CorruptRange: Hashable, Sendable {
     /// The first offset after the corrupt range.
     public let to: Offset
     /// True if the range is corrupt and no repair is in progress. This happens if no other replica has the records. It
-    /// also happens while the repair waits for the next pass of the log scrubber (the background task that verifies and
-    /// repairs logs).
+    /// also happens while the repair waits for the next pass of the scrubber.
     public var isUnrepaired: Bool
     /// True if the log scrubber still has to check the range, because a read found it corrupt or a repair may have
     /// become possible.

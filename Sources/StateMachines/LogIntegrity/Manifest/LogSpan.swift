@@ -21,16 +21,14 @@ public struct LogSpan: Hashable, Sendable {
         case missing
     }
 
-    /// The maximum size in bytes of a span (run of batches) that has offset gaps. Such a span has a single hash for all
-    /// its batch headers. To verify one batch, the broker must therefore read all headers of the span. This limit
-    /// bounds that work.
+    /// The maximum size in bytes of a sparse span. Such a span has a single hash for all its batch headers. To verify
+    /// one batch, the broker must therefore read all headers of the span. This limit bounds that work.
     static let sparseBytesMax = 4 << 20
 
     public var kind: Kind
     public var end: LogPoint
     /// A checksum that is used to verify the transaction index, because the index file has no checksum of its own. The
-    /// value is a sum of hashes, with one hash for each transaction that has its abort marker in this `LogSpan` (a
-    /// sequence of record batches).
+    /// value is a sum of hashes, with one hash for each transaction that has its abort marker in this span.
     public var abortedDigest: UInt64 = 0
 
     public init(_ kind: Kind, end: LogPoint) {
@@ -63,8 +61,8 @@ public struct LogSpan: Hashable, Sendable {
     }
 }
 
-/// A sequence of adjacent record batches in one segment. Unlike `LogSpan`, this type also stores the offset and the
-/// byte position at which the sequence starts.
+/// A span with its location. Unlike `LogSpan`, this type also stores the offset and the byte position at which the span
+/// starts.
 public struct LocatedSpan: Hashable, Sendable {
     public let start: LogPoint
     public let end: LogPoint
@@ -79,13 +77,13 @@ public struct LocatedSpan: Hashable, Sendable {
         if case .consecutive(let epoch) = kind { epoch } else { nil }
     }
 
-    /// A hash of the base offsets and leader epochs in this run of batches. Only a run with offset gaps (the kind
-    /// `sparse`) stores this hash. The value is nil for all other kinds.
+    /// A hash of the base offsets and leader epochs in this span. Only a sparse span stores this hash. The value is nil
+    /// for all other kinds.
     public var digest: UInt64? {
         if case .sparse(let digest) = kind { digest } else { nil }
     }
 
-    /// Returns true if `batch` could belong to this span, which is a sequence of adjacent batches in a segment.
+    /// Returns true if `batch` could belong to this span.
     ///
     /// The batch must fit between `point` and the end of the span, both in offsets and in bytes. If the span's kind is
     /// `consecutive`, the batch must also start exactly at `point.offset` and have the span's leader epoch. This method
@@ -102,11 +100,11 @@ public struct LocatedSpan: Hashable, Sendable {
     }
 }
 
-/// The runs of batches (`LogSpan`) that make up one segment, in ascending order. There is always at least one span.
+/// The spans that make up one segment, in ascending order. There is always at least one span.
 public struct SegmentSpans: Hashable, Sendable {
     public private(set) var all: [LogSpan]
 
-    /// Creates the list of spans for one segment. A span describes a run of consecutive record batches.
+    /// Creates the list of spans for one segment.
     ///
     /// - Parameter spans: The segment's spans, or an empty array if the segment is empty.
     /// - Parameter segment: The segment's base offset.
@@ -123,14 +121,14 @@ public struct SegmentSpans: Hashable, Sendable {
     /// True if the segment has batches whose offsets and leader epochs this broker has not verified yet.
     public var hasUnverified: Bool { all.contains { $0.kind == .unverified } }
 
-    /// Returns the span (run of batches) that contains the byte at `position` in the segment, or nil if the last span
-    /// ends before that byte.
+    /// Returns the span that contains the byte at `position` in the segment, or nil if the last span ends before that
+    /// byte.
     public func span(at position: Int) -> LocatedSpan? {
         let index = index(at: position)
         return index < all.count ? located(index) : nil
     }
 
-    /// Calls `body` for each span (run of batches) that overlaps the byte range `bytes` of the segment.
+    /// Calls `body` for each span that overlaps the byte range `bytes` of the segment.
     public func forEach<Failure>(
         in bytes: Range<Int>, _ body: (LocatedSpan) throws(Failure) -> Void
     ) throws(Failure) {
@@ -153,8 +151,7 @@ public struct SegmentSpans: Hashable, Sendable {
 
     // MARK: Changing the spans
 
-    /// Adds a newly appended batch to the segment's spans (runs of batches), either by extending the last span or by
-    /// starting a new span.
+    /// Adds a newly appended batch to the segment's spans, either by extending the last span or by starting a new span.
     public mutating func append(_ batch: RecordBatchHeader) {
         let index = all.count - 1
         let next = LogPoint(
@@ -176,8 +173,8 @@ public struct SegmentSpans: Hashable, Sendable {
         }
     }
 
-    /// Appends a span (a run of batches) that ends at `point`, and marks that span as not yet verified. Does nothing if
-    /// the existing spans already reach `point`.
+    /// Appends a span that ends at `point`, and marks that span as not yet verified. Does nothing if the existing spans
+    /// already reach `point`.
     public mutating func appendUnverified(upTo point: LogPoint) {
         if point.position > end.position { add(.unverified, upTo: point) }
     }
@@ -187,13 +184,12 @@ public struct SegmentSpans: Hashable, Sendable {
         all.append(LogSpan(kind, end: point))
     }
 
-    /// Truncates this list at `point`. Each element of the list is a span, which describes a run of adjacent batches.
-    /// If `point` lies inside a span, that span is shortened.
+    /// Truncates the spans at `point`. If `point` lies inside a span, that span is shortened.
     ///
     /// The caller must call `setAborted` afterwards, to update the spans' information about aborted transactions.
     ///
-    /// A span with offset gaps stores a digest, which is the sum of its batches' hashes (`LogSpan.digest(of:)`). To
-    /// shorten such a span, the method subtracts `removedDigest` from the stored digest.
+    /// A sparse span stores a digest, which is the sum of its batches' hashes (`LogSpan.digest(of:)`). To shorten such
+    /// a span, the method subtracts `removedDigest` from the stored digest.
     ///
     /// - Parameter removedDigest: The sum of the hashes of the batches that are cut off the shortened span. If the span
     ///   has a digest and this value is nil, the span is marked as `unverified`.
@@ -210,17 +206,17 @@ public struct SegmentSpans: Hashable, Sendable {
         if all.isEmpty { all = [LogSpan(emptyAt: point.segment)] }
     }
 
-    /// Adds an aborted transaction to the checksum of aborted transactions (`abortedDigest`). Each range of batches
-    /// (`LogSpan`) has its own checksum. This method updates the range that contains the transaction's abort marker.
+    /// Adds an aborted transaction to the checksum of aborted transactions (`abortedDigest`). Each span has its own
+    /// checksum. This method updates the span that contains the transaction's abort marker.
     public mutating func addAborted(_ transaction: AbortedTransaction) {
         let index = all.firstIndexAfter { $0.end.offset > transaction.lastOffset }
         guard index < all.count else { return }
         all[index].abortedDigest &+= LogSpan.digest(of: CollectionOfOne(transaction))
     }
 
-    /// Recomputes each span's checksum of its aborted transactions (`abortedDigest`). A span is a run of consecutive
-    /// batches. `transactions` must be the entries of the segment's transaction index. A transaction is ignored if its
-    /// abort marker lies after the last span.
+    /// Recomputes each span's checksum of its aborted transactions (`abortedDigest`). `transactions` must be the
+    /// entries of the segment's transaction index. A transaction is ignored if its abort marker lies after the last
+    /// span.
     public mutating func setAborted(_ transactions: [AbortedTransaction]) {
         for index in all.indices { all[index].abortedDigest = 0 }
         for transaction in transactions { addAborted(transaction) }

@@ -1,8 +1,7 @@
 public import Bytes
 internal import Model
 
-/// The binary encoding of `ManifestHead`, which is the fixed-size first part of a log's manifest file. All integers are
-/// big-endian, and an absent offset is encoded as -1.
+/// The binary encoding of `ManifestHead`. All integers are big-endian, and an absent offset is encoded as -1.
 extension ManifestHead {
     /// The format version. A log whose manifest has another version is not opened.
     private static let version: Int8 = 0
@@ -98,11 +97,11 @@ extension ManifestHead.BodyReference {
         claimed = first..<end
     }
 
-    /// Encodes `spans` as the body of a log's manifest file. Each span describes a sequence of adjacent record batches.
+    /// Encodes `spans` as the body of a log's manifest file.
     ///
-    /// - Returns: The encoded `bytes`, and the `reference` with which the file's header points to these bytes. The
-    ///   reference holds the checksum, and marks all spans as valid. The caller must set `reference.position` to the
-    ///   file position at which it writes the bytes.
+    /// - Returns: The encoded `bytes`, and the `reference` with which the head points to these bytes. The reference
+    ///   holds the checksum, and marks all spans as claimed. The caller must set `reference.position` to the file
+    ///   position at which it writes the bytes.
     public static func encode(_ spans: [LogSpan]) -> (reference: Self, bytes: SharedBytes) {
         var writer = ByteWriter(capacity: spans.count * LogSpan.encodedSize)
         for span in spans { span.encode(to: &writer) }
@@ -113,8 +112,7 @@ extension ManifestHead.BodyReference {
         return (reference, bytes)
     }
 
-    /// Decodes the body of a log's manifest file. The body is a list of spans, and each span describes a sequence of
-    /// adjacent record batches.
+    /// Decodes the body of a log's manifest file.
     ///
     /// Returns nil if the body is damaged, for example if it does not have the size and the checksum that are stored in
     /// `self`.

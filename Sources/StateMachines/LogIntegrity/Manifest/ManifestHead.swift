@@ -1,28 +1,24 @@
 public import Model
 
-/// The head of a log manifest. The manifest is the file that lists the batches which a partition log must contain. The
-/// head fits into one disk sector, so it can be overwritten atomically and without allocating disk space.
+/// The *head* of a log's manifest: the fixed-size first part of the file, which lists the newest spans. The head fits
+/// into one disk sector, so it can be overwritten atomically and without allocating disk space.
 public struct ManifestHead: Hashable, Sendable {
-    /// The maximum number of runs of batches (`LogSpan`) that fit into the manifest's head.
+    /// The maximum number of spans that fit into the manifest's head.
     public static let spansMax = 7
 
-    /// The location of the body section within a manifest file.
-    ///
-    /// A manifest file lists the batches of a log in two sections. The head section lists the newest batches, and the
-    /// body section lists the older batches.
+    /// The location of the body within a manifest file.
     public struct BodyReference: Hashable, Sendable {
         public var position = 0
         public var spanCount = 0
         public var checksum: UInt32 = 0
-        /// The index range of the valid entries in the manifest's body.
+        /// The index range of the claimed spans in the manifest's body.
         ///
-        /// The body is the part of the manifest file that lists the log's older batches. The log must contain all
-        /// batches that the valid entries describe. The batches of the other entries have been deleted or truncated.
+        /// The batches of the other spans have been deleted or truncated.
         public var claimed = 0..<0
 
         public init() {}
 
-        /// The byte range in which the manifest file stores its body (the list of the log's older batches).
+        /// The byte range in which the manifest file stores its body.
         public var bytes: Range<Int> { position..<position + spanCount * LogSpan.encodedSize }
     }
 
@@ -34,8 +30,8 @@ public struct ManifestHead: Hashable, Sendable {
     }
     /// The base offset of the newest segment that contains synced data. A truncation of the log resets the value.
     ///
-    /// The value cannot be derived from the manifest's list of synced batches, which ends at `syncedPoint`. That list
-    /// has limited space for the newest batches, so it can end in an older segment.
+    /// The value cannot be derived from the manifest's claims, which end at `syncedPoint`. The head has limited space
+    /// for spans, so the claims can end in an older segment.
     public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
@@ -47,9 +43,8 @@ public struct ManifestHead: Hashable, Sendable {
     /// log's recovery point after the checkpoint was written. Recovery then must not take the checkpoint as proof that
     /// records are durable or intact.
     public var isRecoveryPointStale = false
-    /// True if this replica must replace its log with a new copy of the leader's log. This replica may have missed
-    /// tombstones or transaction markers, because the leader's compaction removed them before this replica could fetch
-    /// them.
+    /// True if this replica must rebuild its log. This replica may have missed tombstones or transaction markers,
+    /// because the leader's compaction removed them before this replica could fetch them.
     public var needsRebuild = false
     /// The *tombstone removal end*: the end offset of the last batch from which compaction has removed an expired
     /// tombstone or transaction marker, in this log or in a log from which this log has copied an offset gap. A
@@ -57,10 +52,10 @@ public struct ManifestHead: Hashable, Sendable {
     ///
     /// The value never decreases. It is an upper bound for batches that Apache Kafka may have compacted.
     public var tombstoneRemovalEnd = Offset.zero
-    /// True if this log was copied from the leader to replace the replica's old log.
+    /// True if this log is the result of a rebuild.
     ///
-    /// If the replacement is interrupted, the old log's files can remain on disk. This flag makes the broker keep these
-    /// files for an operator instead of deleting them.
+    /// If the swap is interrupted, the old log's files can remain on disk. This flag makes the broker set these files
+    /// aside instead of deleting them.
     public var isRebuilt = false
     /// An upper bound for the log's valid offset gaps, such as the gaps that compaction leaves.
     ///
@@ -85,8 +80,8 @@ public struct ManifestHead: Hashable, Sendable {
     /// compaction or a lost segment has caused the gap. The value becomes nil once a comparison with another replica
     /// has shown that no records were lost.
     public var unconfirmedOffsets: Range<Offset>?
-    /// The ID of the log directory whose write-ahead journal this log uses. That journal may hold the only durable copy
-    /// of the log's newest batches. The value is `DirectoryID.zero` if the log does not depend on a journal.
+    /// The ID of the log directory whose journal this log uses. That journal may hold the only durable copy of the
+    /// log's newest batches. The value is `DirectoryID.zero` if the log does not depend on a journal.
     public var journalDirectory = DirectoryID.zero
     public var loss: ReplicaHealth.Loss?
     /// The log start offset, high watermark and other offsets of the log at the time when its topic was deleted. The
@@ -94,13 +89,12 @@ public struct ManifestHead: Hashable, Sendable {
     /// other logs.
     public var retained: DeletedLogState?
     public var body = BodyReference()
-    /// The manifest's newest entries. Each entry describes a sequence of adjacent record batches in one segment. This
-    /// list is never empty.
+    /// The manifest's newest spans. This list is never empty.
     ///
-    /// The manifest file stores its older entries separately, at the position that `body` gives.
+    /// The manifest file stores the older spans in the body, at the position that `body` gives.
     public var recentSpans: [LogSpan]
 
-    /// Creates the header of the manifest file for an empty log.
+    /// Creates the head of the manifest for an empty log.
     ///
     /// - Parameter segment: The base offset of the log's first segment.
     public init(logID: LogIdentity, startingAt segment: Offset) {
@@ -111,7 +105,7 @@ public struct ManifestHead: Hashable, Sendable {
     /// The point in the log up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The position in the log at which the replay of the write-ahead journal starts. Replay skips all earlier batches.
+    /// The position in the log at which the replay of the journal starts. Replay skips all earlier batches.
     ///
     /// The journal stores each batch together with its position in the segment file. A compaction or a repair may have
     /// rewritten the earlier part of the log, so replaying an earlier batch could write it to the wrong position.

@@ -12,7 +12,7 @@ public struct ReplicaHealth: Hashable, Sendable {
         /// might differ from the leader's records. They extend from this offset to `provenEnd`.
         ///
         /// Anything that the broker has computed from these records might be wrong too. A follower keeps the records
-        /// until it has replaced its log with a copy of the leader's log.
+        /// until it has rebuilt its log.
         public var unreliableOffset: Offset?
         /// True if the journal of the log directory was missing or corrupt. In that case, the log may have been longer
         /// than its last known end offset (`provenEnd`), so records above that offset may be lost too.
@@ -36,7 +36,7 @@ public struct ReplicaHealth: Hashable, Sendable {
         }
     }
 
-    /// The reason why a follower replaces its log with a copy of the leader's log (decision 0507).
+    /// The reason why a follower rebuilds its log (decision 0507).
     public enum RebuildCause: Hashable, Sendable {
         /// The log has damage that cannot be repaired in place with batches from another replica.
         case damage
@@ -53,8 +53,8 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// range is damaged if its segment is lost or its batches are corrupt. Ranges below the log start offset are
     /// omitted.
     public var damagedRanges: [DamagedRange]
-    /// The corrupt offset ranges that the log scrubber, a background task, is checking or repairing. Ranges below the
-    /// log start offset are omitted. A range is added in two cases:
+    /// The corrupt offset ranges that the scrubber is checking or repairing. Ranges below the log start offset are
+    /// omitted. A range is added in two cases:
     ///
     /// - A read or the scrubber detects corruption in the range.
     /// - Log recovery has listed the range in `damagedRanges`, and the repair of the range begins.
@@ -66,8 +66,8 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// True if this replica may lack tombstones or transaction markers. That can happen if the leader compacted a part
     /// of its log before this replica had copied that part.
     public var hasMissedCompaction = false
-    /// True if the damage must be repaired by copying the whole log from the leader again. The log scrubber makes this
-    /// decision, and the decision applies only to the current leader epoch.
+    /// True if the damage must be repaired by a rebuild. The log scrubber makes this decision, and the decision applies
+    /// only to the current leader epoch.
     public var isRepairedByRebuild = false
 
     public init(
@@ -100,8 +100,7 @@ public struct ReplicaHealth: Hashable, Sendable {
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
     }
 
-    /// Returns the most serious reason to replace this log with a copy of the leader's log (a rebuild), or nil if the
-    /// log needs no rebuild.
+    /// Returns the most serious reason to rebuild this log, or nil if the log needs no rebuild.
     ///
     /// - Parameter isCompacted: True if the topic is compacted. This matters if the follower has found an offset gap in
     ///   the leader's log. In a compacted topic, the follower may have missed tombstones in that gap, so it needs a
@@ -124,8 +123,8 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// True if a repair of the log is running or pending. The replica must not rejoin the ISR during that time.
     ///
-    /// A background task, the log scrubber, performs the repairs. A repair counts as pending if log recovery has found
-    /// damage and the scrubber has not checked that damage yet.
+    /// The scrubber performs the repairs. A repair counts as pending if log recovery has found damage and the scrubber
+    /// has not checked that damage yet.
     public var isBeingRepaired: Bool {
         corruptRanges.contains { range in
             guard range.isSuspected else { return !range.isUnrepaired }

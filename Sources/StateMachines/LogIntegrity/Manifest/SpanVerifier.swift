@@ -6,8 +6,7 @@ public import Records
 public struct SpanVerifier: Sendable {
     private let spans: SegmentSpans
     private var point: LogPoint
-    /// The sum of the hashes of the batches read so far in the current span (see `LogSpan.digest(of:)`). A span is a
-    /// run of consecutive batches that has one entry in the log's manifest file.
+    /// The sum of the hashes of the batches read so far in the current span (see `LogSpan.digest(of:)`).
     private var digest: UInt64 = 0
 
     public init(_ spans: SegmentSpans) {
@@ -18,8 +17,8 @@ public struct SpanVerifier: Sendable {
     /// Returns true if `batch` matches its description in the log's manifest file. The caller must pass the segment's
     /// batches in order.
     ///
-    /// Corruption may be detected late in a sequence of batches that has offset gaps. The manifest stores one hash for
-    /// that whole sequence, and this method can check the hash only at the sequence's last batch.
+    /// Corruption may be detected late in a sparse span. The manifest stores one hash for that whole span, and this
+    /// method can check the hash only at the span's last batch.
     public mutating func accepts(_ batch: RecordBatchHeader) -> Bool {
         guard let span = spans.span(at: point.position), span.permits(batch, at: point) else {
             return false

@@ -41,17 +41,16 @@ public struct RecoveryEvidence: Sendable {
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
     /// An offset below which all records of the log were durable before the log was opened. The offset comes from the
-    /// log directory's write-ahead journal, so it does not depend on the log's manifest file or on the checkpoint
-    /// files.
+    /// log directory's journal, so it does not depend on the log's manifest file or on the checkpoint files.
     public var durableEnd = Offset.zero
-    /// The end offset of a possible loss of acknowledged records, according to the log directory's write-ahead journal.
+    /// The end offset of a possible loss of acknowledged records, according to the log directory's journal.
     ///
     /// - A positive offset means that records below this offset may be lost.
     /// - Zero is a special value. It means that records may be lost at unknown offsets.
     /// - Nil means that the journal shows no loss.
     public var lostEnd: Offset?
-    /// The log directories whose write-ahead journals the broker has replayed during startup. The value is nil if the
-    /// broker opens this log after the startup has finished.
+    /// The log directories whose journals the broker has replayed during startup. The value is nil if the broker opens
+    /// this log after the startup has finished.
     public var replayedJournals: Set<DirectoryID>?
     /// True if this broker once wrote a manifest for the log, but the log no longer has a valid manifest. The value is
     /// false if Apache Kafka has used the log after the manifest was written.
@@ -71,9 +70,8 @@ public struct SegmentExamination: Hashable, Sendable {
     public let fileSize: Int?
     /// The base offset of the next segment, or nil for the last segment.
     public let nextSegment: Offset?
-    /// The batches that the segment must contain, according to the log's manifest file. Each element (`LogSpan`)
-    /// describes a run of consecutive batches. If the manifest lists no batches for the segment, there is a single
-    /// element that covers no batches.
+    /// The spans that the manifest claims for the segment. If the manifest claims no batches of the segment, there is a
+    /// single span that covers no batches.
     public let claims: SegmentSpans
     /// True if recovery can accept the segment without reading its batches.
     public let isTrusted: Bool

@@ -2,8 +2,8 @@ public import Model
 
 /// The changes that log recovery must make to a log, and the data loss that recovery has found.
 public struct RecoveryPlan: Hashable, Sendable {
-    /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery normally saves the
-    /// removed data on disk, so that an operator can examine it.
+    /// The point at which recovery truncates the log, or nil if no truncation is needed. Recovery normally sets the
+    /// removed data aside.
     public var truncationPoint: LogPoint?
     /// The positions at which recovery truncates individual inactive segments, to remove invalid bytes from their ends.
     /// Unlike a truncation of the whole log, this keeps the later segments.
@@ -48,8 +48,7 @@ public enum RecoveryRejection: Hashable, Sendable {
 
 /// One decision of the `RecoveryPlanner`. Tests count these values to find the decisions that they never reach.
 public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
-    /// The log has segments, but no valid manifest file that lists their expected contents. Recovery therefore accepts
-    /// the segments as they are.
+    /// The log has segments, but no valid manifest. Recovery therefore accepts the segments as they are.
     case logAdopted
     /// A compaction or a repair was interrupted while it was replacing segments. Recovery therefore accepts the
     /// affected segments without comparing them with the manifest.

@@ -8,14 +8,13 @@ public import Model
 public struct RecoveryPlanner: Sendable {
     private let evidence: RecoveryEvidence
     private var head: ManifestHead? { evidence.manifest?.head }
-    /// The expected contents of each segment, keyed by the segment's base offset. The values come from the log's
-    /// manifest file. Each `LogSpan` describes a range of consecutive batches.
+    /// The claimed spans of each segment, keyed by the segment's base offset.
     ///
     /// Empty segments have no entry. A segment also has no entry if an interrupted compaction or repair may have
     /// replaced it.
     private let claims: [Offset: [LogSpan]]
-    /// The offset range that each segment must cover according to the manifest, which is the file that lists the log's
-    /// segments. The ranges are in ascending order. They include the offsets that the manifest already marks as lost.
+    /// The offset range that each segment must cover according to the manifest. The ranges are in ascending order. They
+    /// include the offsets that the manifest already marks as lost.
     private let claimedRanges: [Range<Offset>]
     private let firstClaimedSegment: Offset
 
@@ -130,7 +129,7 @@ public struct RecoveryPlanner: Sendable {
     /// lists the segment. The file can be truncated or damaged, because it might never have been synced. If any
     /// leftover segment is truncated or damaged, the loader must remove all leftover segments.
     ///
-    /// Call this method only if the manifest's list of older segments (the manifest body) is valid.
+    /// Call this method only if the manifest's body is valid.
     ///
     /// - Parameter scans: The result of scanning each segment, in the same order as `examinations`.
     /// - Returns: The offset below which the loader must remove all segments, or nil if there is nothing to remove.
@@ -297,10 +296,9 @@ public struct RecoveryPlanner: Sendable {
             plan.branches.insert(.missingRangeKept)
         } else if !gap.isEmpty {
             plan.branches.insert(.segmentGapAccepted)
-            // The log's manifest file lists the segments, and so normally shows whether a segment was lost in this
-            // offset gap. However, the manifest may be missing, or damage may have removed its entries for these
-            // offsets. In that case, mark the gap as unconfirmed. The broker later checks whether another replica has
-            // records in the gap.
+            // The manifest normally shows whether a segment was lost in this offset gap. However, the manifest may be
+            // missing, or damage may have removed its entries for these offsets. In that case, mark the gap as
+            // unconfirmed. The broker later checks whether another replica has records in the gap.
             let isListed = head != nil && gap.lowerBound >= firstClaimedSegment
             if !isListed, next > evidence.startOffset { plan.addUnconfirmed(gap) }
         }
