@@ -1,11 +1,10 @@
 public import Model
 
-/// The state machine of a follower that must replace its log with a copy of the leader's log (decisions 0350 and 0507).
-/// It decides when the copy starts, and whether the follower stays out of the ISR in the meantime. Its state is valid
-/// for one leader epoch.
+/// The state machine of a follower that must *rebuild* its log, which means replacing the log with a copy of the
+/// leader's log (decisions 0350 and 0507). It decides when the copy starts, and whether the follower stays out of the
+/// ISR in the meantime. Its state is valid for one leader epoch.
 public struct LogRebuild: Sendable {
-    /// How long a log rebuild may stay queued before the follower reports `Obstacle.busy`. A rebuild replaces the
-    /// follower's log with a new copy from the leader.
+    /// How long a log rebuild may stay queued before the follower reports `Obstacle.busy`.
     ///
     /// A rebuild is queued if, for example, too many other logs are being rebuilt. In the meantime, the follower may
     /// pause its fetches to stay out of the ISR (see `admitsFetch`).
@@ -34,8 +33,8 @@ public struct LogRebuild: Sendable {
     public private(set) var obstacle: Obstacle?
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
-    /// The time at which the follower queued its next attempt to replace its log with a new copy from the leader. The
-    /// value is nil if no attempt is queued.
+    /// The time at which the follower queued its next attempt to rebuild its log. The value is nil if no attempt is
+    /// queued.
     private var queuedSince: Instant?
     private var failures = 0
     private var retryAt = Instant.zero
@@ -110,7 +109,7 @@ public struct LogRebuild: Sendable {
         (replacement, obstacle, queuedSince) = (LogReplacement(now: now), nil, nil)
     }
 
-    /// Records that an attempt to rebuild the log has ended, and that the incomplete new log was discarded. If the
+    /// Records that an attempt to rebuild the log has ended, and that the incomplete replacement was discarded. If the
     /// attempt has failed, the next attempt starts after an exponential backoff. In the meantime, the follower keeps
     /// its old log and is allowed to join the ISR.
     ///

@@ -13,7 +13,7 @@ public import Model
 /// The replacement must contain that newer record, which can be in the local section. Step 2 therefore waits until the
 /// follower's current log has reached the highest high watermark that the leader reported during step 1.
 public struct LogReplacement: Equatable, Sendable {
-    /// The next operation that the caller must perform while a follower builds a new log to replace its current log.
+    /// The next operation that the caller must perform while a follower builds its replacement.
     public enum Step: Equatable, Sendable {
         /// Check with the leader whether the follower's current log has diverged. Call `matchedLeader` if the log has
         /// not diverged.
@@ -30,18 +30,17 @@ public struct LogReplacement: Equatable, Sendable {
         /// Finish building the follower's replacement log. The caller must copy the remaining records from the current
         /// log to the replacement log, sync the replacement log, and swap the two logs.
         case finish
-        /// Discard the replacement log that the follower is building. The copy from the leader has been paused for too
-        /// long. During the pause, the leader's compaction may have removed tombstones that the follower had not copied
-        /// yet.
+        /// Discard the replacement. The copy from the leader has been paused for too long. During the pause, the
+        /// leader's compaction may have removed tombstones that the follower had not copied yet.
         case abandon
     }
 
-    /// The phases in which a follower builds a new log to replace its current log:
+    /// The phases in which a follower builds its replacement:
     ///
     ///     comparing ◀─▶ reading ─▶ released
     ///
     /// - `comparing`: The follower checks whether its current log has diverged from the leader's log.
-    /// - `reading`: The follower copies the leader's batches into the new log.
+    /// - `reading`: The follower copies the leader's batches into the replacement.
     /// - `released`: The follower has notified the leader that the copy has finished.
     private enum Phase: Equatable {
         case comparing
@@ -51,23 +50,20 @@ public struct LogReplacement: Equatable, Sendable {
 
     public private(set) var leaderSectionEnd = Offset.zero
     private var phase = Phase.comparing
-    /// The follower has copied all of the leader's batches below this offset into the new log, which will replace the
-    /// follower's current log.
+    /// The follower has copied all of the leader's batches below this offset into the replacement.
     private var copiedEnd = Offset.zero
     /// The offset that the follower's current log must reach before the replacement log can be completed.
     ///
-    /// The follower builds the replacement log in two steps. It first fetches the older records from the leader, and
-    /// then copies the newer records from its current log. This value is the highest high watermark that the leader has
-    /// reported during the first step.
+    /// This value is the highest high watermark that the leader has reported while the follower was copying the leader
+    /// section.
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
     public init(now: Instant) { progress = LogCopy(from: .none, now: now) }
 
-    /// Returns the next operation for a follower that is copying the leader's log into a new log. The new log will
-    /// replace the follower's current log.
+    /// Returns the next operation for a follower that is building its replacement.
     ///
-    /// - Parameter replacementEnd: The log end offset of the new log.
+    /// - Parameter replacementEnd: The log end offset of the replacement.
     /// - Parameter logEnd: The log end offset of the follower's current log.
     public mutating func nextStep(replacementEnd: Offset, logEnd: Offset, now: Instant) -> Step {
         guard phase != .released else { return .finish }
@@ -81,11 +77,10 @@ public struct LogReplacement: Equatable, Sendable {
         return .releaseLeader
     }
 
-    /// Starts the copy into the new log that will replace the follower's current log. Call this method after checking
-    /// that the current log has not diverged from the leader's log.
+    /// Starts the copy into the replacement. Call this method after checking that the current log has not diverged from
+    /// the leader's log.
     ///
-    /// This method also sets `leaderSectionEnd`. The follower copies the records below that offset from the leader, and
-    /// the remaining records from its current log.
+    /// This method also sets `leaderSectionEnd`.
     ///
     /// - Parameter isCompactedAboveHighWatermark: True if the follower might have compacted its log at or above
     ///   `highWatermark`. This is possible because a restarted leader can report a lower high watermark than it did
@@ -99,8 +94,7 @@ public struct LogReplacement: Equatable, Sendable {
         phase = .reading
     }
 
-    /// Records that the follower has copied all of the leader's batches below `end` into the log that will replace its
-    /// current log.
+    /// Records that the follower has copied all of the leader's batches below `end` into the replacement.
     ///
     /// - Parameter highWatermark: The leader's high watermark in the Fetch response that returned the latest batches.
     public mutating func copied(upTo end: Offset, highWatermark: Offset, now: Instant) {
@@ -119,12 +113,11 @@ public struct LogReplacement: Equatable, Sendable {
         if phase == .reading { phase = .comparing }
     }
 
-    /// Makes the follower copy at least the records below `end` from the leader. A follower builds its new log from two
-    /// sources: it copies the older records from the leader, and the newer records from its own current log. This
-    /// method moves the boundary between the two parts forward.
+    /// Makes the follower copy at least the records below `end` from the leader. This method extends the leader
+    /// section.
     ///
-    /// - Returns: False if the boundary can no longer move, because the follower has finished copying from the leader.
-    ///   In that case, the caller must discard the new log.
+    /// - Returns: False if the leader section can no longer grow, because the follower has finished copying from the
+    ///   leader. In that case, the caller must discard the replacement.
     public mutating func extendLeaderSection(to end: Offset) -> Bool {
         guard end > leaderSectionEnd else { return true }
         guard phase != .released else { return false }

@@ -70,8 +70,8 @@ public enum RemovalReason: Equatable, Sendable {
     /// Log recovery has found segments below the start of the log. The broker was deleting these segments when it
     /// crashed.
     case interruptedDeletion(below: Offset)
-    /// This log is an obsolete copy that a crash has left behind. The follower had already replaced it with a new copy
-    /// from the leader. The broker crashed while it was moving the obsolete copy to the directory for removed records.
+    /// This log is an obsolete copy that a crash has left behind. The follower had already replaced it in a rebuild.
+    /// The broker crashed while it was moving the obsolete copy to the set-aside store.
     case interruptedRebuild
     /// The log on disk has no topic ID, so the broker cannot determine which topic the log belongs to.
     case missingTopicID
@@ -109,8 +109,7 @@ public struct DecidedRemoval: Equatable, Sendable {
 public struct RemovalPolicy: Sendable {
     public enum Decision: Equatable, Sendable {
         case delete
-        /// The records may be removed from the log, but a copy must be kept elsewhere on disk (in the set-aside store).
-        /// An operator can export that copy later.
+        /// The records may be removed from the log, but they must be set aside.
         case setAside
         /// The records must stay for now. Deletions are suspended after a recovery of the metadata quorum, until an
         /// operator confirms that recovery (docs/design/quorum.md).
@@ -145,8 +144,7 @@ public struct RemovalPolicy: Sendable {
     }
 
     /// Decides how to handle a request to remove the records at `offsets` from a log. Depending on `reason`, the
-    /// records are deleted, saved outside the log so that an operator can export them, or left in the log. Call this
-    /// method before changing the log.
+    /// records are deleted, set aside, or left in the log. Call this method before changing the log.
     ///
     /// - Parameters:
     ///   - offsets: The offsets of the records, or nil if the offsets are unknown.

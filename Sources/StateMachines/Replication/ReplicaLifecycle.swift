@@ -30,8 +30,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
         /// The replica has built a replacement for its current log, and is about to switch to it. Appends wait until
         /// the replacement log has been synced.
         case swapping(Source)
-        /// A truncation is in progress. The broker first saves the records to be truncated in the set-aside store, from
-        /// which an operator can export them. During that time, the log is unchanged and the follower does not fetch.
+        /// A truncation is in progress. The broker first sets aside the records to be truncated. During that time, the
+        /// log is unchanged and the follower does not fetch.
         case truncating(whileBuilding: Source?)
     }
 
@@ -97,8 +97,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     // MARK: Truncations
 
-    /// Records that a truncation has started. The truncation may first have to sync the log, or to save a copy of the
-    /// removed records for an operator.
+    /// Records that a truncation has started. The truncation may first have to sync the log, or to set the removed
+    /// records aside.
     ///
     /// Do not call this method during another truncation, or while a new log is being swapped in for this log.
     public mutating func truncationStarted() {

@@ -9,8 +9,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// Checks whether the offset gaps in a log come from compaction or from lost segment files (docs/design/storage.md).
-/// Normally, the log's manifest file shows the cause of a gap, because the file lists the segments. The check is needed
-/// if the log was recovered without that file.
+/// Normally, the manifest shows the cause of a gap. The check is needed if the log was recovered without a manifest.
 ///
 /// The checker fetches the offsets of each gap from other replicas. A follower fetches from the leader, and a leader
 /// fetches from all other replicas. `GapComparison` decides whether the local log should have the fetched records. If

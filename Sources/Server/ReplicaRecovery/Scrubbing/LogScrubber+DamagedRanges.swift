@@ -7,9 +7,9 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The methods that report a log's corrupt or missing offset ranges (`ReplicaHealth.damagedRanges`) and retry the
-/// repair of these ranges (docs/design/storage.md). The retries for a range end when another replica supplies the
-/// records, or when the log start offset moves past the range.
+/// The methods that report a log's damaged ranges (`ReplicaHealth.damagedRanges`) and retry the repair of these ranges
+/// (docs/design/storage.md). The retries for a range end when another replica supplies the records, or when the log
+/// start offset moves past the range.
 extension LogScrubber {
     /// Tracks which corrupt or missing offset ranges of one partition have been reported, and when to retry their
     /// repair.

@@ -193,7 +193,7 @@ extension LogScrubber {
         context.node.log.info("segmentRepaired", ["partition": partition.name, "file": path])
     }
 
-    /// Starts to rebuild the whole log from the leader. Returns false if no rebuild starts.
+    /// Starts to rebuild the log. Returns false if no rebuild starts.
     ///
     /// The scrubber calls this method if it could not repair a segment, because another replica's batches do not match
     /// the local log. A rebuild starts only if one of these causes can explain the mismatch:

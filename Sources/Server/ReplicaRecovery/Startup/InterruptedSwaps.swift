@@ -43,11 +43,10 @@ struct InterruptedSwaps {
         }
     }
 
-    /// Saves the old logs that were replaced just before the previous process stopped. Call this method after
+    /// Sets aside the old logs that were replaced just before the previous process stopped. Call this method after
     /// `promoteFutureLogs`.
     ///
-    /// A follower can replace its log with a new copy from the leader. The old log must then move to the
-    /// `SetAsideStore`, where an operator can export its records. This method performs the moves that are still
+    /// After a rebuild, the old log must move to the set-aside store. This method performs the moves that are still
     /// outstanding.
     ///
     /// - Returns: The paths of the old logs. The caller must not remove these paths, although they are named like
@@ -65,9 +64,9 @@ struct InterruptedSwaps {
                     guard let entry else { continue }
                     log.recordsSetAside(entry)
                 } catch {
-                    // The old log at `path` could not be moved to the store for removed records, for example because
-                    // the disk is full. This error must not prevent the broker from starting, so only log a warning.
-                    // The next startup retries the move.
+                    // The old log at `path` could not be moved to the set-aside store, for example because the disk is
+                    // full. This error must not prevent the broker from starting, so only log a warning. The next
+                    // startup retries the move.
                     log.warn("setAsideFailed", ["path": path, "cause": error])
                 }
                 kept.insert(path)

@@ -6,8 +6,8 @@ extension Log {
     /// Writes a server log message after log recovery has found that a partition may have lost synced records.
     ///
     /// The message has the level `error` if there is evidence of a loss. It has the level `info` if recovery merely
-    /// cannot verify that the log is complete. That happens if the log's manifest file is lost, or if the write-ahead
-    /// journal was not replayed.
+    /// cannot verify that the log is complete. That happens if the log's manifest file is lost, or if the journal was
+    /// not replayed.
     func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
         let report = opened.recoveryReport
         let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(

@@ -27,7 +27,7 @@ final class LogDirectoryLoader: Sendable {
         var remaining: RemainingWork
         /// The replayed journals of all log directories.
         var journals: [JournalRecovery] = []
-        /// The log directories that have an undamaged write-ahead journal.
+        /// The log directories that have an undamaged journal.
         var replayedDirectories: Set<DirectoryID> = []
     }
 

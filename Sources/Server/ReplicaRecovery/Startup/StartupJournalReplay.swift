@@ -7,17 +7,16 @@ internal import ServerCore
 internal import Synchronization
 internal import Telemetry
 
-/// The startup step that replays the write-ahead journal of each log directory. The replay runs on the directory's
-/// background thread. It copies the journal's batches to their segment files and syncs these files, so that a later
-/// step can safely empty the journal.
+/// The startup step that replays the journal of each log directory. The replay runs on the directory's background
+/// thread. It copies the journal's batches to their segment files and syncs these files, so that a later step can
+/// safely empty the journal.
 final class StartupJournalReplay: Sendable {
     typealias Results = [(directory: LockedLogDirectory, result: Result<JournalRecovery, LogError>)]
 
     private let node: Node
     private let log: Log
     private let directories: [LockedLogDirectory]
-    /// The log directories that already had a `KafkaGuard` when this process started. A `KafkaGuard` is a subdirectory
-    /// that prevents Apache Kafka from starting on the log directory.
+    /// The log directories that already had a guard when this process started.
     private let guarded: Set<DirectoryID>
     private let now: Timestamp
     private let results: Mutex<[Result<JournalRecovery, LogError>?]>
@@ -51,8 +50,8 @@ final class StartupJournalReplay: Sendable {
         }
     }
 
-    /// Writes the batches in the write-ahead journal to their segment files. If the disk is full, this method releases
-    /// reserved disk space (`DiskReserve`) and tries again.
+    /// Writes the batches in the journal to their segment files. If the disk is full, this method releases reserved
+    /// disk space (`DiskReserve`) and tries again.
     private func restoreSegments(in directory: LogDirectoryHandle) throws(LogError)
         -> JournalRecovery
     {
@@ -69,9 +68,8 @@ final class StartupJournalReplay: Sendable {
             } catch {
                 // If the disk is full, release reserved disk space and retry the journal replay.
                 //
-                // The broker reserves this space for writing the batches that it buffers in memory. The replay may use
-                // the space, because the replayed batches are the batches that the broker had buffered before its
-                // restart.
+                // The broker reserves this space for writing the tails. The replay may use the space, because the
+                // replayed batches are the tails from before the restart.
                 guard error.isNoSpace,
                     try onDisk({ () throws(FileError) in try reserve.tails.releaseDiskSpace() })
                 else { throw error }

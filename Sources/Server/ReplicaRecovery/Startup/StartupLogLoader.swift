@@ -14,7 +14,7 @@ internal import Telemetry
 /// running, so health probes are served and the quorum can form. The steps are:
 ///
 /// 1. List the logs of all directories, in order to detect logs that exist in more than one directory. Also create the
-/// subdirectory that keeps Apache Kafka from starting on each directory (`KafkaGuard`).
+/// guard in each directory.
 /// 2. Replay the journals, and then list the retained logs of deleted topics.
 /// 3. Open the logs.
 /// 4. Empty the journals, and call `finished`.
@@ -401,9 +401,9 @@ package final class StartupLogLoader: Sendable {
             return state.pendingDirectoryCount == 0 ? state : nil
         }
         guard let done else { return }
-        // Open the write-ahead journals only now that all logs are loaded. Opening a journal discards its old entries,
-        // and these entries can reveal that a log has lost records. By now, each log has recorded any such loss in its
-        // manifest file.
+        // Open the journals only now that all logs are loaded. Opening a journal discards its old entries, and these
+        // entries can reveal that a log has lost records. By now, each log has recorded any such loss in its manifest
+        // file.
         for open in directories where done.errorMessage == nil {
             do throws(LogError) { try open.handle.openJournal(node) } catch {
                 handleDirectoryFailure(open, error)

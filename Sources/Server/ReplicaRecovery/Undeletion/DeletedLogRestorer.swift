@@ -21,10 +21,9 @@ package final class DeletedLogRestorer: DeletedLogListener {
         enum Step {
             /// The restore has not begun yet. It waits until all these conditions hold:
             ///
-            /// - All event loops that serve partitions have applied the metadata up to `metadataOffset`. This ensures
-            ///   that no event loop still uses an earlier topic with the same name.
-            /// - The deleted topic's log has been moved to the set-aside store, where the broker keeps removed logs on
-            ///   disk.
+            /// - All shards have applied the metadata up to `metadataOffset`. This ensures that no shard still uses an
+            ///   earlier topic with the same name.
+            /// - The deleted topic's log has been moved to the set-aside store.
             /// - The checkpoint files have no outdated entries for a log with the same name.
             case waiting
             /// The directory's background thread recovers the log, or syncs its move out of the store.
@@ -175,9 +174,9 @@ package final class DeletedLogRestorer: DeletedLogListener {
         guard !startsEmpty.contains(key) else { return false }
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)
         let source = PartitionKey(deleted?.id ?? key.topicID, key.partition)
-        // The topic ID determines which shard (event loop) owns a log. If a topic is undeleted under a new ID, its old
-        // log may therefore belong to another shard. `deletedLog` cannot find the old log until that shard has
-        // processed the deletion. So in this case, wait for the log even if `deletedLog` returns nil.
+        // The topic ID determines which shard owns a log. If a topic is undeleted under a new ID, its old log may
+        // therefore belong to another shard. `deletedLog` cannot find the old log until that shard has processed the
+        // deletion. So in this case, wait for the log even if `deletedLog` returns nil.
         let mayBeOnOtherShard = source != key && !state.reliesOnData(of: context.nodeID)
         guard mayBeOnOtherShard || replicaManager.storage.deletedLog(source)?.log.hasFiles == true
         else { return false }

@@ -32,9 +32,8 @@ package final class FutureReplica {
     package let log: PartitionLog
     private unowned let partition: Partition
     private let loop: any EventLoop
-    /// The component that rebuilds this replica from the leader. It fills the beginning of the future log with batches
-    /// that it fetches from the leader. The value is nil for a move between log directories, which copies only the
-    /// local log.
+    /// The component that rebuilds this replica from the leader. The value is nil for a move between log directories,
+    /// which copies only the local log.
     let rebuilder: ReplicaRebuilder?
     private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
@@ -336,9 +335,8 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
-        // If `rebuilder` is set, this follower is building a replacement for its own log. In that case, report a
-        // failure instead of waiting for a repair. The follower will start over, and will then fetch the affected
-        // records from the leader.
+        // If `rebuilder` is set, this follower is rebuilding its log. In that case, report a failure instead of waiting
+        // for a repair. The follower will start over, and will then fetch the affected records from the leader.
         guard rebuilder == nil else {
             return partition.reportFailure(of: rebuilder, in: directory, error)
         }
@@ -371,8 +369,8 @@ package final class FutureReplica {
             }
             // Take the future log's directory offline, unless both of these conditions hold:
             // - The error is a resource shortage, such as too many open files.
-            // - The future log is a new copy of the leader's log (`rebuilder` is set). Such a copy usually shares its
-            //   log directory with the current log, so the current log would go offline too.
+            // - The future log belongs to a rebuild (`rebuilder` is set). Such a future log usually shares its log
+            //   directory with the current log, so the current log would go offline too.
             if rebuilder == nil || !error.isResourceShortage {
                 // Take the directory offline before calling `reportFailure`, so that the future log is not deleted. The
                 // error may have interrupted the swap of the current log and the future log. In that case, the future

@@ -10,8 +10,8 @@ internal import Telemetry
 /// class, a *commit* makes a partition's new appends durable on this broker.
 ///
 /// At the end of each loop iteration, this class submits the queued commits of each log directory, even if earlier
-/// commits of other partitions are still in flight. Small commits go to the directory's write-ahead journal. All other
-/// commits go to the directory's flusher thread in one sync request.
+/// commits of other partitions are still in flight. Small commits go to the directory's journal. All other commits go
+/// to the directory's flusher thread in one sync request.
 ///
 /// A partition has at most one commit in flight, which keeps the flusher thread's queue bounded. Records that are
 /// appended during a commit belong to the partition's next commit.
@@ -45,7 +45,7 @@ final class GroupCommit {
     }
 
     /// The delay before a partition retries a sync after a disk-full error. That error can occur when the sync writes
-    /// the record batches that the partition has buffered in memory.
+    /// the partition's tail.
     private static let retryBackoff = Duration.seconds(1)
 
     private var queues: [DirectoryID: DirectoryQueue] = [:]
@@ -64,8 +64,7 @@ final class GroupCommit {
         return queue
     }
 
-    /// Returns the `LogWriteBack` that flushes the logs of `directory` in the background. Each event loop has its own
-    /// instance.
+    /// Returns the `LogWriteBack` of `directory`. Each event loop has its own instance.
     func writeBack(of directory: LogDirectoryHandle) -> LogWriteBack {
         queue(of: directory).writeBack
     }
@@ -127,7 +126,7 @@ final class GroupCommit {
 
     // MARK: Journaled commits
 
-    /// Submits the new batches of several partitions to the log directory's write-ahead journal.
+    /// Submits the new batches of several partitions to the log directory's journal.
     ///
     /// - Returns: False if the journal is full or a log cannot be read. In that case, the partitions must make the
     ///   batches durable by syncing their own segment files.
@@ -191,7 +190,7 @@ final class GroupCommit {
         }
     }
 
-    /// Writes a partition's in-memory batches to its segment file, so that the caller can sync that file.
+    /// Writes a partition's tail to its segment file, so that the caller can sync that file.
     ///
     /// - Returns: False if the write has failed. In that case, this method schedules a retry after `retryBackoff`.
     private func writeTail(of partition: Partition, in directory: LogDirectoryHandle) -> Bool {
@@ -226,10 +225,10 @@ final class GroupCommit {
 extension Partition: FlushableReplica {
     package func flushWriteFailed(_ error: LogError, in directory: LogDirectoryHandle) {
         guard error.isNoSpace else { return replicaManager.failDirectory(directory, error, name) }
-        // The disk ran out of space while the log was writing its buffered batches, so mark the directory as full.
+        // The disk ran out of space while the log was writing its tail, so mark the directory as full.
         //
-        // Do not free the directory's emergency disk space (`DiskReserve`) for this write. Buffered batches may use
-        // only the disk space that `TailBudget` has reserved for them.
+        // Do not free the directory's emergency disk space (`DiskReserve`) for this write. Tails may use only the disk
+        // space that `TailBudget` has reserved for them.
         guard directory.markFull() else { return }
         context.node.log.error(
             "diskFull", ["directory": directory.path, "partition": name, "cause": error])

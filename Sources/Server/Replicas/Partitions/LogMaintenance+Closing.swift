@@ -41,9 +41,9 @@ extension LogMaintenance {
             for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
                 offsets[kind] = self.offsets(kind)
             }
-            // Add each future log (the new copy of a log that is moving to another directory) to the recovery point
-            // checkpoint. After a clean shutdown, the broker keeps a future log only if this checkpoint lists it. Use
-            // the recovery point zero, which does not claim that any record is on disk.
+            // Add each future log to the recovery point checkpoint. After a clean shutdown, the broker keeps a future
+            // log only if this checkpoint lists it. Use the recovery point zero, which does not claim that any record
+            // is on disk.
             for (directory, name) in moves {
                 offsets[.recoveryPoint, default: [:]][directory, default: [:]][name] = .zero
             }

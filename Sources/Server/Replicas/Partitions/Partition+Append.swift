@@ -56,7 +56,7 @@ extension Partition {
                         + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
-        // Allow the log to buffer the batch in memory only for `acks=all`. With other `acks` settings, the producer
+        // Allow the log to keep the batch in its tail only for `acks=all`. With other `acks` settings, the producer
         // does not wait until the batch is durable. Such a batch must be written to the segment file at once, so that
         // it survives a `kill -9`.
         log.tailBudget = acknowledgement == .all ? tailBudget : nil
@@ -89,11 +89,10 @@ extension Partition {
         return append(validated.batch, of: part, epoch: epoch)
     }
 
-    /// The memory budget for buffering batches before they are written to their segment file, or nil if this partition
-    /// must not buffer batches.
+    /// The memory budget for the log's tail, or nil if this partition must not have a tail.
     ///
-    /// Buffering is not allowed if the topic acknowledges records before they are durable. Acknowledged records that
-    /// exist only in a buffer would be lost in a `kill -9`.
+    /// A tail is not allowed if the topic acknowledges records before they are durable. Acknowledged records that exist
+    /// only in a tail would be lost in a `kill -9`.
     private var tailBudget: TailBudget? { settings.flushBeforeAck ? directory.tailBudget : nil }
 
     /// Returns the outcome for a batch that failed validation. Two causes lead to a second attempt.

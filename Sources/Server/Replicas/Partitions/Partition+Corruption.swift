@@ -37,8 +37,8 @@ extension Partition {
 
     /// True if this replica must wait for the repair of its corrupt offset ranges before it rejoins the ISR.
     ///
-    /// This property does not cover a repair that copies the whole log from the leader. During such a repair, the value
-    /// is false, and the `ReplicaRebuilder` keeps the replica out of the ISR instead.
+    /// This property does not cover a repair by a rebuild. During a rebuild, the value is false, and the
+    /// `ReplicaRebuilder` keeps the replica out of the ISR instead.
     var isBeingRepaired: Bool {
         !corruptRanges.isEmpty && !assigned.inSyncReplicas.contains(context.nodeID)
             && !log.isRepairedByRebuild && log.health.isBeingRepaired
@@ -56,9 +56,8 @@ extension Partition {
         replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
-    /// Records that the repair of the log's corrupt ranges has failed. Call this method when a rebuild of the log (a
-    /// complete new copy from the leader) has failed or was stopped. Does nothing if the rebuild was not meant to
-    /// repair these ranges.
+    /// Records that the repair of the log's corrupt ranges has failed. Call this method when a rebuild of the log has
+    /// failed or was stopped. Does nothing if the rebuild was not meant to repair these ranges.
     func markUnrepairedByRebuild() {
         guard log.isRepairedByRebuild else { return }
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }

@@ -40,7 +40,7 @@ extension Partition {
         // - The leader has no records below `point` to compare with the local records, for example because of
         //   retention.
         //
-        // The broker saves a copy of the removed records for the operator.
+        // The broker sets the removed records aside.
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
         if !isPrepared, sender == followedLeadership, log.isOnDisk, target < log.logEndOffset {
@@ -124,7 +124,7 @@ extension Partition {
     /// Clears `unreliableOffset` if the log has no records left at or above that offset.
     ///
     /// `unreliableOffset` marks the first record that might differ from the leader's log. If the offset stayed set, the
-    /// follower would needlessly copy the leader's log again.
+    /// follower would needlessly rebuild its log.
     private func forgetRemovedUnreliableRecords() throws(LogError) {
         guard let first = log.loss?.unreliableOffset,
             max(first, log.logStartOffset) >= log.logEndOffset

@@ -61,9 +61,8 @@ extension Partition {
         return min(stable, max(Offset(mirror.cut.stableOffset), log.earliestOffset))
     }
 
-    /// True if this log is longer than its cluster mirror allows. When a mirror fails over or fails back, it chooses
-    /// the offset at which each log must end (`mirror.cut.endOffset`). This replica must truncate its log to that
-    /// offset before it can become the leader.
+    /// True if this log has records beyond its mirror's cut. This replica must truncate its log to the cut before it
+    /// can become the leader.
     package var hasRecordsBeyondCut: Bool {
         guard let mirror, log.logEndOffset.rawValue > mirror.cut.endOffset else { return false }
         return mirror.topic.phase == .logTruncation
@@ -154,17 +153,16 @@ extension Partition {
     /// - For a log that is mirrored from another cluster, the result is normally `offset`, even below the log start
     ///   offset.
     ///
-    /// There is one exception during a failback (mirroring back into the former source cluster). Truncating a compacted
-    /// log could remove the only remaining record of a key. If there is such a risk, this method returns an offset that
-    /// empties the log, so that the mirror copies the whole log again.
+    /// There is one exception during a failback. Truncating a compacted log could remove the only remaining record of a
+    /// key. If there is such a risk, this method returns an offset that empties the log, so that the mirror copies the
+    /// whole log again.
     ///
     /// The exception also applies to the leader if a failover interrupts the failback. If that leader empties its log,
     /// the failover is reported as incomplete.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // Check whether this replica is the leader of a partition whose failback was interrupted. A failback mirrors a
-        // topic back to its original cluster. An operator interrupts it by starting a failover before the copy is
-        // complete.
+        // Check whether this replica is the leader of a partition whose failback was interrupted. An operator
+        // interrupts a failback by starting a failover before the copy is complete.
         //
         // `stableOffset` is zero until the failback has copied the log, in order to hide all records from
         // `read_committed` consumers. A value of zero therefore shows that the failback has not finished.
@@ -186,7 +184,7 @@ extension Partition {
         //
         // - This replica has compacted its own log beyond `offset`.
         // - The leader may have compacted beyond `offset` before this replica fetched the records. This case counts
-        //   only if the truncation is part of a failback (mirroring back into the former source cluster).
+        //   only if the truncation is part of a failback.
         //
         // A failback normally truncates in the phase `logTruncation`, but a replica that was down then truncates later.
         // So any truncation at or below `sharedEndOffset` also counts as part of a failback. That offset is the end of
@@ -214,8 +212,8 @@ extension Partition {
     /// Classifies the data loss of a truncation that removes committed batches from `offset` on.
     ///
     /// - Returns: `.noLoss` if the topic is mirrored from another cluster and the truncation removes only transaction
-    ///   markers. Such a truncation happens in a planned failover (`--switch`). Otherwise the result is `.committed`,
-    ///   which means that committed data is lost.
+    ///   markers. Such a truncation happens in a switch. Otherwise the result is `.committed`, which means that
+    ///   committed data is lost.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }
@@ -246,8 +244,8 @@ extension Partition {
 
     /// Rounds `cutEnd` up to the end of a batch, because a log can be truncated only between batches.
     ///
-    /// - Parameter cutEnd: The offset at which a mirror's failover should truncate the log. The mirror sometimes
-    ///   chooses a consumer group's committed offset for this purpose, so the offset can lie inside a batch.
+    /// - Parameter cutEnd: The end offset of the cut. A cut sometimes ends at a consumer group's committed offset, so
+    ///   the offset can lie inside a batch.
     private func endOfLastBatch(below cutEnd: Offset) throws(LogError) -> Offset {
         guard cutEnd > log.logStartOffset else { return cutEnd }
         var batches = try log.read(
@@ -261,9 +259,8 @@ extension Partition {
 
     /// Starts to lead a mirrored partition after the controller has elected this replica.
     ///
-    /// After a failover or a failback, the log may have to end at a given offset (the cut). If the log has records
-    /// beyond that offset, this method first saves them outside the log, where an operator can export them, and
-    /// truncates the log.
+    /// After a failover or a failback, the log may have to end at the cut. If the log has records beyond the cut, this
+    /// method first sets them aside and truncates the log.
     package func truncateToCutAndLead() {
         guard role == .idle, assigned.leader == context.nodeID, !isOffline, !isWaitingToLead,
             !lifecycle.isPaused, let mirror
@@ -273,8 +270,7 @@ extension Partition {
             var end = Offset(mirror.cut.endOffset)
             if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
             guard end < log.logEndOffset else {
-                // The failover's truncation offset lies inside the log's last batch. That batch is kept whole, so there
-                // is nothing to truncate.
+                // The cut lies inside the log's last batch. That batch is kept whole, so there is nothing to truncate.
                 //
                 // However, this replica cannot become the leader while `hasRecordsBeyondCut` is true. Start the current
                 // leader epoch in the log, which makes that property false.

@@ -7,8 +7,8 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The methods that start and cancel the creation of a future log, which is a new log that will replace the replica's
-/// current log. A replica uses a future log to move to another log directory, or to rebuild its log from the leader.
+/// The methods that start and cancel the creation of a future log. A replica uses a future log to move to another log
+/// directory, or to rebuild its log from the leader.
 extension Partition {
     /// Blocks appends while the future log replaces the current log, until that swap ends or `unblockAppends` is
     /// called. Returns false if the swap cannot begin yet.
@@ -29,8 +29,8 @@ extension Partition {
     package func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
         if let copied, target === directory {
             // `copied` is a future log in the same directory as the current log, so there is no move to resume. The
-            // replica was copying the leader's whole log into `copied` when the broker crashed. Remove this partial
-            // copy. If the replica still needs a copy, it starts again from the beginning.
+            // replica was rebuilding its log in `copied` when the broker crashed. Remove this partial copy. If the
+            // replica still needs a rebuild, the rebuild starts again from the beginning.
             return replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
         }
         if let future, future.directory === target { return }
@@ -38,15 +38,14 @@ extension Partition {
         if target !== directory { copy(into: target, resuming: copied, for: nil) }
     }
 
-    /// The log directory in which a rebuild creates this replica's new log. A rebuild replaces the replica's log with a
-    /// new copy from the leader.
+    /// The log directory in which a rebuild creates this replica's future log.
     ///
     /// Normally this is the replica's current directory. If the replica is being moved to another directory, this is
     /// the target directory, so that the rebuild also completes the move.
     var rebuildDirectory: LogDirectoryHandle { future?.directory ?? directory }
 
-    /// Starts to rebuild this replica, by creating a future log that will replace the current log. The future log gets
-    /// its older records from the leader, and its remaining records from the current log.
+    /// Starts to rebuild this replica, by creating a future log. The future log gets its older records from the leader,
+    /// and its remaining records from the current log.
     func copyFromLeader(for rebuilder: ReplicaRebuilder) {
         let target = rebuildDirectory
         discardReplacement()
@@ -56,7 +55,7 @@ extension Partition {
         copy(into: target, for: rebuilder)
     }
 
-    /// Stops rebuilding this replica from the leader's log, and discards the incomplete new log. If the replica was
+    /// Stops rebuilding this replica from the leader's log, and discards the incomplete future log. If the replica was
     /// also moving to another log directory, this method restarts the move, unless that directory is offline or full.
     func abandonCopyFromLeader() {
         guard lifecycle.source == .leader, let target = future?.directory else { return }
@@ -198,7 +197,7 @@ extension Partition {
     }
 
     /// Discards the replica's incomplete future log. This cancels the operation that was filling the future log: either
-    /// a move between log directories, or a new copy of the leader's log.
+    /// a move between log directories, or a rebuild.
     ///
     /// The future log has no readers, so its files are deleted immediately, unless its directory is offline.
     func discardReplacement() {

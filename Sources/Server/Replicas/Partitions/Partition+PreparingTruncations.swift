@@ -9,7 +9,7 @@ internal import Telemetry
 /// Before a follower truncates its log, these methods run the necessary fsyncs in the background. The fsyncs run on the
 /// log directory's flusher thread, which syncs the logs of many partitions together (decision 0509).
 ///
-/// 1. Sync the segment files, because some batches may so far be durable only in the write-ahead journal.
+/// 1. Sync the segment files, because some batches may so far be durable only in the journal.
 /// 2. Record the truncation in the log's manifest file, and sync that file. From then on, the log's existing journal
 /// entries are invalid.
 ///

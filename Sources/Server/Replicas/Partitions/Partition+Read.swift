@@ -312,12 +312,12 @@ extension Partition {
     package func outgoingChunks(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
         if slice.reachesTail {
-            // The slice includes batches that exist only in memory. The response would keep that memory allocated until
-            // the client has read the response. If responses already use much memory, write the batches to the segment
-            // file now, and send them from that file.
+            // The slice includes batches of the tail. The response would keep that memory allocated until the client
+            // has read the response. If responses already use much memory, write the tail to the segment file now, and
+            // send the batches from that file.
             //
             // Skip this write on a full disk, because a failed write would fail the fetch. Skipping is safe, because
-            // logs buffer no new batches in memory while their disk is full.
+            // logs add no new batches to their tails while their disk is full.
             let budget = context.node.responseBudget
             if budget.used >= budget.copyLimit, !directory.isFull { try log.writeTail() }
             return slice.outgoingChunks(verifier(for: slice))

@@ -7,12 +7,11 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Decides when a follower must rebuild its log, which means replacing the log with a new copy from the leader
-/// (decisions 0350 and 0507).
+/// Decides when a follower must rebuild its log (decisions 0350 and 0507).
 ///
-/// The follower records the reason for the rebuild in its `ReplicaHealth`. The `ReplicaRebuilder` then writes the new
-/// copy. Until the copy is complete, the follower keeps using its current log and appends fetched batches to it as
-/// usual.
+/// The follower records the reason for the rebuild in its `ReplicaHealth`. The `ReplicaRebuilder` then writes the
+/// replacement. Until the replacement is complete, the follower keeps using its current log and appends fetched batches
+/// to it as usual.
 extension Partition {
     // MARK: The follower
 
@@ -26,9 +25,9 @@ extension Partition {
     )
         throws(LogError)
     {
-        // Replace the follower's log with a new copy from the leader only if the topic is compacted. In other topics,
-        // an offset gap in the fetched batches may mean that the leader has lost records. This follower may still have
-        // some of the lost records, and replacing its log would discard them.
+        // Rebuild the follower's log only if the topic is compacted. In other topics, an offset gap in the fetched
+        // batches may mean that the leader has lost records. This follower may still have some of the lost records, and
+        // replacing its log would discard them.
         guard !lifecycle.isSwapping else { return }
         if settings.cleaning != nil,
             let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
@@ -85,8 +84,7 @@ extension Partition {
         rebuilder = ReplicaRebuilder(self)
     }
 
-    /// Repairs a corrupt log by replacing the whole log with a new copy from the leader. Returns false if such a
-    /// rebuild is not possible at present.
+    /// Repairs a corrupt log by rebuilding it. Returns false if a rebuild is not possible at present.
     ///
     /// Fetching only the corrupt ranges would be unsafe in a compacted topic. The leader may already have removed a
     /// tombstone from such a range, while this replica still has an older record for the same key. The deleted key
@@ -106,7 +104,7 @@ extension Partition {
         log.isRepairedByRebuild = false
     }
 
-    /// The reason why the leader's log must replace this replica's log, or nil if there is no such reason.
+    /// The reason why this replica must rebuild its log, or nil if there is no such reason.
     var rebuildCause: ReplicaHealth.RebuildCause? {
         guard assigned.replicas.count > 1 else { return nil }
         return log.health.rebuildCause(isCompacted: settings.cleaning != nil)
@@ -134,8 +132,7 @@ extension Partition {
 
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
 
-    /// Handles a fetch from a follower that is rebuilding its log as a new copy of this leader's log. The method
-    /// records how far the follower has copied.
+    /// Handles a fetch from a follower that is rebuilding its log. The method records how far the follower has copied.
     ///
     /// - Returns: Nil if the fetch can proceed. An error if this replica is not the leader, or if the follower's copy
     ///   could be incomplete.
@@ -143,8 +140,8 @@ extension Partition {
         guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
             return .failure(.notLeaderOrFollower)
         }
-        // The follower wants to replace its log with a copy of this log. Reject the fetch in the two cases in which the
-        // copy could lack records:
+        // The follower is rebuilding its log from this log. Reject the fetch in the two cases in which the copy could
+        // lack records:
         // - This log has an offset gap that has not been checked against another replica. The gap may be a lost segment
         //   whose records the follower still has.
         // - This leader was just elected, and its high watermark is still below the end of the compacted records.

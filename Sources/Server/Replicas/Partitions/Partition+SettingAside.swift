@@ -6,15 +6,14 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Saves a copy of records before a follower removes them from its log, so that an operator can recover them. The copy
-/// goes to the log directory's `SetAsideStore`. Records that are certainly uncommitted are not saved
-/// (docs/design/replication.md).
+/// Sets records aside before a follower removes them from its log. Records that are certainly uncommitted are not set
+/// aside (docs/design/replication.md).
 ///
 /// The directory's background thread writes the copy. In the meantime the follower does not fetch, and its log is
 /// unchanged, so the replica can still become leader with all of its records.
 extension Partition {
-    /// The delay before a follower fetches again after it has failed to truncate its log, or to save a copy of the
-    /// records that the truncation removes.
+    /// The delay before a follower fetches again after it has failed to truncate its log, or to set aside the records
+    /// that the truncation removes.
     static let truncationRetryBackoff = Duration.seconds(1)
 
     /// Records that a follower is about to remove.
@@ -123,7 +122,7 @@ extension Partition {
     }
 
     /// Returns whether the records that `removal` takes out of the log were committed, or only possibly committed. The
-    /// broker keeps a copy of the removed records, and stores this classification with the copy.
+    /// broker stores this classification in the set-aside entry.
     private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
         guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
         // The metadata quorum has been recovered, and the operator has not confirmed the result yet. The recovered
@@ -228,8 +227,8 @@ extension Partition {
     /// Clears the log's data loss flag when the replica becomes the leader. This flag is stored in the log's manifest
     /// file, and means that the log may have lost records.
     ///
-    /// One reason for the flag is that the log directory's write-ahead journal was lost. The flag is then the only
-    /// evidence of the possible data loss, so this method first stores a durable report for the operator.
+    /// One reason for the flag is that the log directory's journal was lost. The flag is then the only evidence of the
+    /// possible data loss, so this method first stores a durable report for the operator.
     func reportAndClearLoss() {
         guard log.loss?.isJournalLost == true else { return clearLoss() }
         let epoch = assigned.leaderEpoch
@@ -240,8 +239,8 @@ extension Partition {
 
     /// Stores a durable report that this replica has lost records.
     ///
-    /// The report is an entry in the log directory's `SetAsideStore`, where the broker normally saves removed records
-    /// for an operator. This entry only describes the loss, and contains no records.
+    /// The report is an entry in the log directory's set-aside store. This entry only describes the loss, and contains
+    /// no records.
     ///
     /// - Parameter stored: Called on this event loop once the entry is durable.
     func reportLostRecords(

@@ -10,7 +10,7 @@ internal import Telemetry
 /// Replaces the current log with a complete future log.
 extension Partition {
     /// Asks the `RemovalPolicy` whether the future log may replace the current log. The result also states whether the
-    /// current log's files must then be kept on disk, so that an operator can recover their records.
+    /// current log's files must then be set aside.
     ///
     /// - Parameter moved: The future replica, whose log must be complete.
     func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
@@ -115,8 +115,8 @@ extension Partition {
     /// log.
     ///
     /// - Parameter path: The path of the renamed old log, or nil if the old log has no files.
-    /// - Parameter decision: The result of `decideReplacement`. It determines whether the old log is deleted or kept
-    ///   for an operator.
+    /// - Parameter decision: The result of `decideReplacement`. It determines whether the old log is deleted or set
+    ///   aside.
     func swapLog(
         for moved: FutureReplica, leaving path: String?, _ decision: RemovalPolicy.Decision
     ) throws(LogError) {
@@ -156,8 +156,7 @@ extension Partition {
         }
     }
 
-    /// Indicates whether committed records might be lost when this follower replaces its log with a new copy from the
-    /// leader.
+    /// Indicates whether committed records might be lost when this follower rebuilds its log.
     ///
     /// The value is `.noLoss` if both of these conditions hold, and `.possiblyCommitted` otherwise:
     ///
@@ -175,8 +174,7 @@ extension Partition {
         return isOrdinary ? .noLoss : .possiblyCommitted
     }
 
-    /// Moves the old log into the set-aside store after a future log has replaced it. That store keeps removed records,
-    /// so that an operator can recover them.
+    /// Moves the old log into the set-aside store after a future log has replaced it.
     private func setAsideReplacedLog(_ old: PartitionLog, at path: String) {
         var entry = SetAsideEntry(
             .logReset, of: name, topicID: key.topicID,
@@ -191,7 +189,7 @@ extension Partition {
                 node.setAside.requestScan()
             } catch {
                 // The move has failed, so the replaced log stays at `path`. The next startup retries the move into the
-                // `SetAsideStore`, from which an operator can recover removed records.
+                // set-aside store.
                 node.log.warn("setAsideFailed", ["partition": entry.partition, "cause": error])
             }
         }

@@ -14,8 +14,8 @@ extension Partition {
     ///
     /// - The topic has `flush.before.ack=true`.
     /// - The log has reached a flush point (see `FlushPolicyState`).
-    /// - The log still buffers batches in memory, for example because `flush.before.ack` was true until recently.
-    ///   Without a sync, `kill -9` would lose these batches.
+    /// - The log still has a tail, for example because `flush.before.ack` was true until recently. Without a sync,
+    ///   `kill -9` would lose the tail.
     /// - The log has an unsynced transaction marker, and `__transaction_state` has `flush.before.ack=true`.
     var needsSyncBeforeAck: Bool {
         settings.flushBeforeAck || awaitsFlush || log.hasUncommittedTail

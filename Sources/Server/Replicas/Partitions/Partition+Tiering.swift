@@ -168,8 +168,7 @@ extension Partition {
         else { return }
         // This method removes all local records, so that the log can start again at `offset`. A newly elected leader
         // (`isWaitingToLead`) cannot verify that remote storage has these records. Such a leader therefore classifies
-        // the records as possibly committed, which makes the broker save a copy for an operator
-        // (docs/design/tiered-storage.md).
+        // the records as possibly committed, which makes the broker set them aside (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

@@ -20,8 +20,8 @@ package final class Partition {
     /// The operation in progress on the log, if any: copying it to a future log, replacing it with that future log, or
     /// truncating it.
     var lifecycle = ReplicaLifecycle()
-    /// The writer of the future log, which is a new copy that will replace this replica's log. The value is nil unless
-    /// the replica is moving to another log directory or is rebuilding its log.
+    /// The writer of the future log. The value is nil unless the replica is moving to another log directory or is
+    /// rebuilding its log.
     package var future: FutureReplica?
     /// The driver that rebuilds this follower's log from the leader, or nil if the log needs no rebuild.
     var rebuilder: ReplicaRebuilder?

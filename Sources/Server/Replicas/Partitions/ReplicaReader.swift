@@ -61,7 +61,7 @@ package final class ReplicaReader {
         /// A fetch that checks whether this replica's log has diverged from the leader's log (KIP-595). `lastEpoch` is
         /// the last leader epoch in this replica's log.
         case comparison(lastEpoch: LeaderEpoch)
-        /// The fetch reads records in order to rebuild the local log from the leader.
+        /// The fetch reads records in order to rebuild the local log.
         case replacement(LogCopyField)
     }
 

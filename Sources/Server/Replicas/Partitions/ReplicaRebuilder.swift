@@ -10,13 +10,13 @@ internal import Telemetry
 /// Rebuilds a follower's log from the leader during one leader epoch. This class performs the I/O for the state machine
 /// `LogRebuild` (decision 0507). Confined to the partition's event loop.
 ///
-/// Each attempt builds a new log (a `FutureReplica`) next to the current log, in three steps:
+/// Each attempt builds a future log next to the current log, in three steps:
 ///
 /// - This class fetches the older records from the leader. These records are called the *leader section*.
 /// - The `FutureReplica` copies the remaining records from the current log.
-/// - The new log replaces the current log.
+/// - The future log replaces the current log.
 ///
-/// If the attempt fails, the new log is discarded, and the current log stays in use.
+/// If the attempt fails, the future log is discarded, and the current log stays in use.
 final class ReplicaRebuilder {
     /// The maximum number of follower logs that one event loop rebuilds from their leaders at the same time. Any
     /// further log must wait for its turn. The limit exists because each rebuild needs a connection, a response buffer
@@ -58,8 +58,8 @@ final class ReplicaRebuilder {
 
     /// Returns true if normal replication may fetch this partition now.
     ///
-    /// A follower sometimes pauses normal replication while it replaces its log with a fresh copy of the leader's log.
-    /// If the result is false, the replica fetcher must wait until `resumeFetching` wakes it.
+    /// A follower sometimes pauses normal replication during a rebuild. If the result is false, the replica fetcher
+    /// must wait until `resumeFetching` wakes it.
     func admitFetch() -> Bool {
         // Try to start rebuilding the log first. If that is impossible, for example because the disk is full, the call
         // records the obstacle in `state`. `state.admitsFetch` needs this information, because it must not pause the
@@ -120,8 +120,8 @@ final class ReplicaRebuilder {
             partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
             && manager.rebuildAttempts < Self.concurrentAttemptsMax
             && manager.descriptors.mayOpenFiles()
-        // A rebuild (a new copy of the log from the leader) may have to wait, because only a limited number of rebuilds
-        // can run at a time. Report a long wait as a problem.
+        // A rebuild may have to wait, because only a limited number of rebuilds can run at a time. Report a long wait
+        // as a problem.
         //
         // The exception is a follower that may merely have missed tombstones or transaction markers
         // (`.missedCompaction`). Its wait is not reported, because that follower can join the ISR in the meantime.
@@ -138,8 +138,8 @@ final class ReplicaRebuilder {
         partition.copyFromLeader(for: self)
     }
 
-    /// Checks whether the disk has space to rebuild the log, which means building a second copy to replace it. Returns
-    /// `.noSpace` if the disk is too full, and nil otherwise.
+    /// Checks whether the disk has space to rebuild the log. Returns `.noSpace` if the disk is too full, and nil
+    /// otherwise.
     ///
     /// To start, a rebuild needs free space of twice the log's size. A running rebuild is aborted if the free space
     /// falls below half the log's size, so that space remains for producers.
@@ -149,8 +149,8 @@ final class ReplicaRebuilder {
         return partition.hasFreeBytes(bytes, in: partition.rebuildDirectory) ? nil : .noSpace
     }
 
-    /// Aborts the attempt to replace this replica's log with a new copy of the leader's log. The new copy is discarded,
-    /// and the replica keeps its current log.
+    /// Aborts the attempt to rebuild this replica's log. The future log is discarded, and the replica keeps its current
+    /// log.
     func fail(_ obstacle: LogRebuild.Obstacle) {
         guard reader != nil else { return }
         attemptEnded(failure: obstacle)
@@ -180,8 +180,8 @@ final class ReplicaRebuilder {
 
     // MARK: Reading the leader section
 
-    /// Starts the next step of copying the leader's records into `future`, the new log that will replace this replica's
-    /// log. The step runs asynchronously, and schedules the following step when it has finished.
+    /// Starts the next step of copying the leader's records into `future`. The step runs asynchronously, and schedules
+    /// the following step when it has finished.
     ///
     /// - Returns: False if the rebuild needs no more records from the leader. In that case, no step is started.
     func continueLeaderSection(of future: FutureReplica) -> Bool {
@@ -252,11 +252,11 @@ final class ReplicaRebuilder {
         }
     }
 
-    /// Handles a response in which the leader reports a log divergence. This method stops building a new copy of the
-    /// leader's log, and truncates the follower's current log at the divergence.
+    /// Handles a response in which the leader reports a log divergence. This method stops the rebuild, and truncates
+    /// the follower's current log at the divergence.
     ///
-    /// Normally the replica fetcher truncates a diverged log. However, that fetcher may be paused while the new copy is
-    /// built, so that the follower stays out of the ISR. A paused fetcher would not find the divergence.
+    /// Normally the replica fetcher truncates a diverged log. However, that fetcher may be paused during the rebuild,
+    /// so that the follower stays out of the ISR. A paused fetcher would not find the divergence.
     private func truncate(after response: ReplicaReader.Response) {
         partition.abandonCopyFromLeader()
         guard let divergence = response.divergence else { return }
@@ -276,10 +276,9 @@ final class ReplicaRebuilder {
         case .failure(let failure): fail(.failure("the leader returned \(failure.cause)"))
         case .success(let response):
             leaderResponded(highWatermark: response.highWatermark)
-            // This follower is building a new copy of its log from the leader's records. An Apache Kafka leader returns
-            // only committed records for that copy. If the next records are not committed yet, give up instead of
-            // waiting. The wait could last forever, because the leader may need this follower in the ISR before it can
-            // commit.
+            // An Apache Kafka leader returns only committed records for a rebuild. If the next records are not
+            // committed yet, give up instead of waiting. The wait could last forever, because the leader may need this
+            // follower in the ISR before it can commit.
             if response.records.isEmpty, response.highWatermark <= future.log.logEndOffset {
                 return fail(
                     .failure("the leader has not committed the records that the copy needs"))

@@ -4,7 +4,7 @@ internal import Model
 
 /// A cache of the small batches most recently appended by the leader replicas of one event loop. Followers and
 /// caught-up consumers fetch these batches next, and the cache serves them without a file read. The oldest batch is
-/// evicted first. A batch that its log still keeps in memory (`SegmentTail`) is not cached here.
+/// evicted first. A batch in its log's tail is not cached here.
 struct TailBatchCache {
     /// The maximum number of cached batches. Together with `bytesMax`, this limits the cache to 1 MiB per loop.
     static let countMax = 256

@@ -38,8 +38,7 @@ package struct FetchPartitionParams: Sendable {
     /// The high watermark that the follower knows, or `.max` if the request does not include it. The leader responds
     /// immediately if it can advance this value (KIP-1166).
     var knownHighWatermark = Offset(.max)
-    /// A tagged field that a follower sends while it replaces its whole log with a new copy from the leader. Nil for a
-    /// regular fetch.
+    /// A tagged field that a follower sends while it rebuilds its log. Nil for a regular fetch.
     package var logCopy: LogCopyField?
     /// True if the request comes from a follower whose disk is full.
     package var isFollowerDiskFull = false
