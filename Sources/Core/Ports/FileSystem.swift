@@ -204,7 +204,7 @@ public protocol Flusher: AnyObject, Sendable {
     var busySince: Instant? { get }
 
     /// Adds `count`, which may be negative, to the number of files whose sync has been postponed. The broker can
-    /// postpone a file's sync because its write-ahead journal has a durable copy of the data. Thread-safe.
+    /// postpone a file's sync because its journal has a durable copy of the data. Thread-safe.
     ///
     /// While this number is high, the flusher avoids syncing the whole file system, because that sync would also have
     /// to write all these files.

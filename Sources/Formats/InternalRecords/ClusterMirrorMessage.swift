@@ -22,15 +22,15 @@ public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// record is removed yet.
     case logAlignment = 1
     /// The destination's replicas truncate their logs at the offset at which the logs diverge from the source cluster's
-    /// logs. The replicas keep a copy of the removed records for an operator.
+    /// logs. The replicas set the removed records aside.
     case logTruncation = 2
     case mirroring = 3
     case paused = 4
-    /// A planned switchover from the source cluster to the destination cluster is in progress. The mirror makes the
-    /// source topic read-only, and copies the remaining records.
+    /// A switch from the source cluster to the destination cluster is in progress. The mirror makes the source topic
+    /// read-only, and copies the remaining records.
     case switching = 5
-    /// The failover is in progress. The destination's replicas truncate their logs, so that each transaction is either
-    /// complete or absent. The group coordinators commit consumer group offsets that match the truncated logs.
+    /// The failover is in progress. The destination's replicas truncate their logs to the cut. The group coordinators
+    /// commit the cut's group offsets.
     case stopping = 6
     /// The failover is complete, and the topic is an ordinary, writable topic.
     case stopped = 7
@@ -68,19 +68,18 @@ public enum ClusterMirrorAction: Int8, Sendable {
     case resume = 6
     case stop = 7
     case switchOver = 8
-    /// Verifies, after a planned switch to the destination cluster, that the source's logs have not grown or shrunk
-    /// since the destination took over.
+    /// Verifies, after a switch to the destination cluster, that the source's logs have not grown or shrunk since the
+    /// destination took over.
     case verifySwitch = 9
 }
 
 /// The operator's choice of how a failover handles transactions that were only partly mirrored. The choice determines
 /// how far the failover truncates the mirrored logs (decision 0501).
 public enum FailoverChoice: Int8, Sendable {
-    /// The logs are truncated so that no transaction is split, as with `exact`. However, the failover is rejected if
-    /// the truncation would remove more than a few seconds' worth of mirrored records.
+    /// The logs are truncated to the cut, as with `exact`. However, the failover is rejected if the truncation would
+    /// remove more than a few seconds' worth of mirrored records.
     case automatic = 0
-    /// The logs are truncated to transactionally consistent end offsets, so every transaction is either complete or
-    /// absent.
+    /// The logs are truncated to the cut, so every transaction is either complete or absent.
     case exact = 1
     /// The failover keeps all mirrored records, and aborts the open transactions. The destination cluster may then have
     /// only a part of a transaction.
@@ -112,7 +111,7 @@ extension ClusterMirrorReport: ExtensionMessage {
     public static var tag: UInt32 { ClusterMirrorQuery.tag }
 }
 
-/// The topic configs that make a source topic read-only during a planned failover to the destination cluster.
+/// The topic configs that make a source topic read-only during a switch to the destination cluster.
 ///
 /// The configs force compression, and set `max.message.bytes` to 78 or 79. Every compressed data batch is larger than
 /// 79 bytes, so producers cannot write. A transaction marker has 78 bytes and is never compressed, so open transactions
@@ -121,17 +120,17 @@ extension ClusterMirrorReport: ExtensionMessage {
 /// Both limits have the same effect on clients. The mirror uses the limit to store the failover's progress in the
 /// source cluster: 78 means pending, and 79 means completed. The raw value of each case is its limit.
 public enum SwitchFence: String, Sendable {
-    /// The planned failover (`--switch`) to the destination cluster is in progress or was interrupted. The topic may be
-    /// read-only in both clusters.
+    /// The switch to the destination cluster is in progress or was interrupted. The topic may be read-only in both
+    /// clusters.
     case pending = "78"
-    /// The planned failover (`--switch`) has completed, and the destination cluster has taken over the topic.
+    /// The switch has completed, and the destination cluster has taken over the topic.
     case completed = "79"
 
-    /// The names of the topic configs that make a source topic read-only during a planned failover, in ascending order.
+    /// The names of the topic configs that make a source topic read-only during a switch, in ascending order.
     public static let configNames = pending.configs.keys.sorted()
 
-    /// Determines from a topic's configs whether a planned failover has made the topic read-only, and whether that
-    /// failover has completed. Returns nil if no planned failover has made the topic read-only.
+    /// Determines from a topic's configs whether a switch has made the topic read-only, and whether that switch has
+    /// completed. Returns nil if no switch has made the topic read-only.
     ///
     /// - Parameter config: Returns the value of one of the topic's configs.
     public init?(config: (_ name: String) -> String?) {

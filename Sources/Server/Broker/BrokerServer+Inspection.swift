@@ -146,7 +146,7 @@ public struct ShardStatus: Sendable {
 
 /// Read access to internal state for external invariant checkers, such as the simulator.
 extension BrokerServer {
-    /// This node's view of the quorum. Read this property only on the event loop that runs Raft.
+    /// This node's view of the quorum. Read this property only on the quorum loop.
     public var quorumStatus: NodeQuorumStatus {
         quorum.driver.take().query { raft in
             let election = raft.electionState
@@ -158,7 +158,7 @@ extension BrokerServer {
         }
     }
 
-    /// The current voters. Read this property only on the event loop that runs Raft.
+    /// The current voters. Read this property only on the quorum loop.
     public var quorumVoters: [ReplicaKey] {
         quorum.driver.take().raft.voters.voters.map(\.key)
     }

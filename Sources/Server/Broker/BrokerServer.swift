@@ -24,7 +24,7 @@ public import TieredStorage
 /// shutdown, it also recovers the logs. The node accepts clients once its own metadata shows that it is unfenced.
 ///
 /// While the node runs, the files in its log directories may be incomplete for Apache Kafka. Each log directory
-/// therefore contains a *guard*, a subdirectory that prevents Kafka from starting there.
+/// therefore contains a guard.
 ///
 /// At shutdown the node transfers leadership, closes the logs, writes the clean shutdown marker, and finally removes
 /// the guards.

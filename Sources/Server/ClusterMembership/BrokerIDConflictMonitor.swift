@@ -7,7 +7,7 @@ internal import Telemetry
 /// Tracks whether another process uses this broker's ID (docs/design/replication.md). The monitor reports such a
 /// conflict in the server log, in a metric and in DescribeCluster responses.
 ///
-/// Use the monitor only on the event loop that runs Raft and the broker's heartbeats.
+/// Use the monitor only on the quorum loop.
 struct BrokerIDConflictMonitor {
     /// How long registrations must be rejected before the broker reports a conflict that the controller has not
     /// confirmed, as with an Apache Kafka controller. This exceeds Kafka's default session timeout.

@@ -12,8 +12,7 @@ extension BrokerLifecycleManager {
         var appliedOffset = Offset.none
         /// The cordoned log directories, or nil if `metadata.version` does not support them (KIP-1066).
         var cordonedDirectories: [DirectoryID]?
-        /// True if all of the broker's shards (the event loops that serve partitions) have applied metadata that shows
-        /// this broker as unfenced.
+        /// True if all of the broker's shards have applied metadata that shows this broker as unfenced.
         var isUnfencedOnAllShards = false
     }
 

@@ -11,8 +11,8 @@ internal import Wire
 internal import WireMessages
 
 /// Manages the broker's cluster membership, like Kafka's `BrokerLifecycleManager`. The broker registers, sends
-/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Use this class only on the event
-/// loop that runs Raft.
+/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Use this class only on the quorum
+/// loop.
 ///
 ///     starting ── registered ─▶ recovery ── unfenced ─▶ running ── shutdown ▶ pendingControlledShutdown
 ///        ▲                         │                        │                       │ may stop
@@ -49,8 +49,8 @@ package final class BrokerLifecycleManager {
     private var idConflicts: BrokerIDConflictMonitor
     private var epoch = BrokerEpoch.none
     private var metadata = MetadataProgress()
-    /// True while the event loop that replays the metadata log is hung. The broker then sends no heartbeats, so that
-    /// the controller fences the broker.
+    /// True while the metadata loop is hung. The broker then sends no heartbeats, so that the controller fences the
+    /// broker.
     var isSuspended = false
     /// Returns the reason why the quorum has no leader, if known.
     var quorumFailureCause: () -> String? = { nil }

@@ -13,7 +13,7 @@ internal import WireMessages
 /// - In a single-broker cluster, no other broker can test the broker's advertised address, so the monitor connects to
 ///   that address itself. It repeats this test until the test succeeds or a client has used an advertised address.
 ///
-/// Use this class only on the event loop that replays the metadata log.
+/// Use this class only on the metadata loop.
 final class ConnectivityMonitor {
     private static let interval = Duration.seconds(2)
     private static let requestTimeout = Duration.seconds(5)

@@ -132,7 +132,7 @@ package final class ControlPlane {
     }
 
     /// References to the Raft driver and to the brokers' heartbeat sessions. Request handlers use these references
-    /// directly, so that they need not wait for the event loop that runs the controller.
+    /// directly, so that they need not wait for the metadata loop.
     package var quorumAccess: QuorumAccess {
         QuorumAccess(driver: quorum.driver, sessions: controller?.sessions)
     }
@@ -201,7 +201,7 @@ package final class ControlPlane {
     }
 
     /// Sets the callbacks that connect `manager` to the Raft driver and to this `ControlPlane`. The manager and the
-    /// driver share an event loop. The `ControlPlane` runs on the event loop that replays the metadata log.
+    /// driver share an event loop. The `ControlPlane` runs on the metadata loop.
     private func attach(_ manager: BrokerLifecycleManager, to driver: RaftDriver) {
         let (me, lifecycle) = (WeakLoopBound(self, on: loop), LoopBound(manager, on: driver.loop))
         let listener = node.configuration.controllerListenerNames.first ?? ""

@@ -9,7 +9,7 @@ internal import Telemetry
 internal import WireMessages
 
 /// Retains the logs of deleted topics on a broker, and restores the logs if a topic is undeleted
-/// (docs/design/replication.md and decision 0154). Use this class only on the event loop that replays the metadata log.
+/// (docs/design/replication.md and decision 0154). Use this class only on the metadata loop.
 ///
 /// While the cluster has a deleted topic, the manager periodically does the following:
 ///

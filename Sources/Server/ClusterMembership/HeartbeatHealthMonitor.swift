@@ -6,7 +6,7 @@ internal import Telemetry
 
 /// Uses the controller's heartbeat responses to determine two values: whether other nodes can reach this broker, and
 /// how old this broker's metadata is. The monitor publishes both values in `NodeHealth`. Use the monitor only on the
-/// event loop that runs Raft and the heartbeats.
+/// quorum loop.
 final class HeartbeatHealthMonitor {
     private let node: Node
     private var freshness = MetadataFreshness()

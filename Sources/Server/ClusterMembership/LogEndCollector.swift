@@ -5,7 +5,7 @@ internal import ServerCore
 
 /// Collects the log end offsets that the controller has requested for a leader election (decision 0138). The collector
 /// gets the offsets from the event loops that own the partitions, and keeps them until the broker's next heartbeat
-/// reports them. Confined to the event loop that runs Raft and the heartbeats.
+/// reports them. Confined to the quorum loop.
 ///
 /// The broker does not resend the offsets if that heartbeat is lost, because the controller repeats its request in
 /// every heartbeat response until it receives them.

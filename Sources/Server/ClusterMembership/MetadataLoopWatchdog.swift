@@ -2,7 +2,7 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// Detects a hang of the metadata loop, which is the event loop that runs the controller and replays the metadata log.
+/// Detects a hang of the metadata loop.
 ///
 /// Raft and the broker heartbeats run on another event loop, so they continue during such a hang. Without this
 /// watchdog, the node would look healthy, and would remain the leader of the quorum and of its partitions forever

@@ -18,7 +18,7 @@ internal import WireMessages
 /// Each probe opens a new connection, authenticates, and sends ApiVersions. A probe therefore detects a firewall that
 /// blocks new connections while existing connections still work.
 ///
-/// Use this class only on the event loop that replays the metadata log.
+/// Use this class only on the metadata loop.
 final class PeerProber {
     private typealias Peer = PeerProbeSchedule.Peer
     private typealias Target = (peer: Peer, host: String, port: UInt16)

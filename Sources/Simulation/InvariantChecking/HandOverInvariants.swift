@@ -52,8 +52,8 @@ struct HandOverInvariants {
         for name in disks.durableNames(of: node, in: path) {
             switch LogDirectoryName(name) {
             case .future:
-                // A future log is the target of an unfinished replica move between log directories. Such a log is
-                // acceptable only if it is fully synced, as it is after a clean shutdown, so that the move can resume.
+                // The future log of an unfinished move is acceptable only if it is fully synced, as it is after a clean
+                // shutdown, so that the move can resume.
                 let ends = [OnDiskLogView.ContentView.durable, .visible].map {
                     disks.log(of: node, in: "\(path)/\(name)", $0)?.fingerprints(
                         in: .zero..<Offset(.max)

@@ -56,13 +56,11 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
     /// If a replica still buffers an acknowledged batch in memory, that batch is also in a synced segment file or in
-    /// the write-ahead journal. Every acknowledged record therefore survives `kill -9`.
+    /// the journal. Every acknowledged record therefore survives `kill -9`.
     case acknowledgedIsInAFile
-    /// If a replica counts a batch as durable, that batch is in a synced segment file or is still in the write-ahead
-    /// journal.
+    /// If a replica counts a batch as durable, that batch is in a synced segment file or is still in the journal.
     case durableIsSynced
-    /// The batches that are only in memory, and not yet in a segment file, never exceed the size limit of their log
-    /// directory (`TailBudget`).
+    /// The tails never exceed the size limit of their log directory (`TailBudget`).
     case tailsStayWithinBudget
     /// All replicas are byte-identical below their high watermarks.
     case logsMatch
@@ -116,8 +114,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     case damageIsNotSent
 
     // Invariants of the rollback to Apache Kafka, checked on a node's disk whenever its process ends.
-    /// Once a log directory lacks the subdirectory that keeps Kafka from starting (its guard), every file that Kafka
-    /// reads there is complete and durable.
+    /// Once a log directory lacks its guard, every file that Kafka reads there is complete and durable.
     case unguardedDirectoriesAreReady
     /// The leader epoch checkpoint of the metadata log matches the log's batches, except after a power loss.
     case metadataEpochsAreCheckpointed

@@ -2,16 +2,14 @@ internal import Bytes
 internal import Metadata
 package import Model
 
-/// A committed record that a broker has on disk. The record is either in a partition log or in the set-aside store,
-/// where the broker keeps records that it has removed from its logs.
+/// A committed record that a broker has on disk. The record is either in a partition log or in the set-aside store.
 package struct StoredRecord {
     package let offset: Offset
     package let value: String
 }
 
 /// The check that an unclean election does not destroy all copies of a record. At least one broker must still have the
-/// record, either in the partition's log or in its set-aside store. The set-aside store keeps records that the broker
-/// has removed from its logs.
+/// record, either in the partition's log or in its set-aside store.
 extension InvariantChecker {
     /// Returns the replicas that the controller has assigned to a partition.
     package func replicas(of topicPartition: TopicPartition) -> [BrokerID] {

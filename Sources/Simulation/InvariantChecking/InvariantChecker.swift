@@ -208,7 +208,7 @@ public final class InvariantChecker {
     }
 
     /// Returns the base offsets of the partition's batches on a node's disk. The result includes the batches that the
-    /// node has removed from the log and saved in a separate directory for an operator.
+    /// node has set aside.
     package func storedOffsets(of topicPartition: TopicPartition, on node: BrokerID) -> Set<Offset>
     {
         let batches = disks.allLogs(of: node, topicPartition, .visible).flatMap {

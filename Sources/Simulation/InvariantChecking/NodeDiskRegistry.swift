@@ -26,9 +26,8 @@ final class NodeDiskRegistry {
     func markFsyncIgnored(_ node: BrokerID) {
         nodesIgnoringFsync.insert(node)
         guard let disk = disks[node] else { return }
-        // Update the checker's cached views of this node's logs, so that they treat unsynced entries of the write-ahead
-        // journal as durable. Do not discard the views instead, because they also track the batches that the node has
-        // only in memory.
+        // Update the checker's cached views of this node's logs, so that they treat unsynced entries of the journal as
+        // durable. Do not discard the views instead, because they also track the logs' tails.
         for (key, log) in logs where key.node == node && key.directoryID == nil && !key.isDurable {
             log.journal = journal(on: disk, for: key)
         }
@@ -79,7 +78,7 @@ final class NodeDiskRegistry {
         add(node, disk, directoryID)
     }
 
-    /// Records that the node's process has ended, and has lost the batches that it kept in memory.
+    /// Records that the node's process has ended, and has lost its tails.
     func processEnded(on node: BrokerID) {
         for (key, log) in logs where key.node == node { log.setTail([]) }
     }
@@ -87,7 +86,7 @@ final class NodeDiskRegistry {
     /// Returns the size in bytes that the node's disk reports.
     func totalBytes(of node: BrokerID) -> Int { Int(disks[node]?.totalBytes ?? .max) }
 
-    /// Returns the logs of one log directory that kept batches in memory (a tail) when the checker last observed them.
+    /// Returns the logs of one log directory that had a tail when the checker last observed them.
     func logsWithTails(of node: BrokerID, in directory: String) -> [OnDiskLogView] {
         let prefix = "\(directory)/".utf8
         return logs.compactMap { key, log in
@@ -138,8 +137,7 @@ final class NodeDiskRegistry {
         }
     }
 
-    /// Returns all logs of a partition in all log directories of the node. The result includes the set-aside logs, in
-    /// which the node keeps removed records so that an operator can export them.
+    /// Returns all logs of a partition in all log directories of the node. The result includes the set-aside logs.
     func allLogs(of node: BrokerID, _ partition: TopicPartition, _ depth: OnDiskLogView.ContentView)
         -> [OnDiskLogView]
     {
@@ -198,7 +196,7 @@ final class NodeDiskRegistry {
         return log(on: disk, of: node, id, in: path, .durable)
     }
 
-    /// Returns an object for reading the write-ahead journal that covers `log`. Each log directory has one journal.
+    /// Returns an object for reading the journal that covers `log`. Each log directory has one journal.
     private func journal(on disk: SimulatedDisk, for log: LogKey) -> OnDiskJournalView {
         let directory = PathName.parent(of: log.path)
         let ignoresSyncs = nodesIgnoringFsync.contains(log.node)

@@ -4,8 +4,8 @@ internal import Model
 internal import Records
 internal import SimulatedIO
 
-/// Reads the write-ahead journal of one log directory for the invariant checker. This class returns only the entries
-/// that would survive a power loss. It parses the journal incrementally.
+/// Reads the journal of one log directory for the invariant checker. This class returns only the entries that would
+/// survive a power loss. It parses the journal incrementally.
 final class OnDiskJournalView {
     /// A record batch that is still in the journal. One write to the journal can contain several batches.
     /// `groupPosition` is the position in the journal of the write that contained this batch.
@@ -38,8 +38,8 @@ final class OnDiskJournalView {
         self.directory = directory
     }
 
-    /// Returns the batches that recovery would copy from the write-ahead journal into one log. The result contains only
-    /// the batches that overlap `range`.
+    /// Returns the batches that recovery would copy from the journal into one log. The result contains only the batches
+    /// that overlap `range`.
     ///
     /// - Parameter head: Identifies the log, and gives the offset at which recovery starts to copy batches.
     func batches(ofLogWith head: ManifestHead, in range: Range<Offset>) -> [Batch] {

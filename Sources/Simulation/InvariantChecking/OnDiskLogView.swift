@@ -10,7 +10,7 @@ final class OnDiskLogView {
     enum ContentView {
         /// All batches that the node can read, whether or not they are synced. This includes the newest batches, which
         /// may not be in the segment files yet. The view takes these batches from the node's memory, or from the
-        /// write-ahead journal if the node has stopped.
+        /// journal if the node has stopped.
         case visible
         /// The content that is guaranteed to survive a power loss.
         case durable
@@ -36,12 +36,12 @@ final class OnDiskLogView {
     private let disk: SimulatedDisk
     private let path: String
     private let depth: ContentView
-    /// The reader of the log directory's write-ahead journal.
+    /// The reader of the log directory's journal.
     ///
     /// The simulation can inject a fault that makes the disk ignore fsync. `NodeDiskRegistry` then replaces this reader
     /// with a reader that also returns unsynced journal entries.
     var journal: OnDiskJournalView?
-    /// A cache of the decoded header of the log's manifest file. `file` and `version` identify the file contents that
+    /// A cache of the decoded head of the log's manifest file. `file` and `version` identify the file contents that
     /// were decoded.
     ///
     /// Normally, the view decodes only the bytes that would survive a power loss. If the simulated disk ignores fsync,
@@ -52,7 +52,7 @@ final class OnDiskLogView {
     private var segments: [SegmentFingerprints] = []
     /// The segments that `refresh` must parse again. Closed segments change too, for example in a journal replay.
     private var changedSegments: [SegmentFingerprints] = []
-    /// The batches that the simulated broker holds in memory for this log, as last passed to `setTail`.
+    /// The log's tail, as last passed to `setTail`.
     ///
     /// `directory` is the log's partition directory at the time of that call. If the directory has been replaced since,
     /// this view ignores the batches.
@@ -92,18 +92,18 @@ final class OnDiskLogView {
         depth == .visible ? overlaid(in: .zero..<Offset(.max)) : []
     }
 
-    /// The size in bytes of the batches that the log kept in memory (its tail) when the checker last observed the log.
+    /// The size in bytes of the log's tail when the checker last observed the log.
     private(set) var tailBytes = 0
 
-    /// Returns the size in bytes of the batches that the log holds in memory and has not written to a segment file yet.
+    /// Returns the size in bytes of the batches in the log's tail that have not been written to a segment file yet.
     func unwrittenTailBytes() -> Int {
         refresh()
         guard tail.directory != nil, tail.directory === directory else { return 0 }
         return unwrittenBatches.reduce(0) { $0 + $1.view.sizeInBytes }
     }
 
-    /// Sets the batches that the log keeps in memory, and returns their fingerprints. Each buffer in `pieces` contains
-    /// only whole batches.
+    /// Sets the log's tail, and returns the fingerprints of its batches. Each buffer in `pieces` contains only whole
+    /// batches.
     @discardableResult
     func setTail(_ pieces: [SharedBytes]) -> [BatchFingerprint] {
         tail = (pieces.isEmpty ? nil : disk.directory(at: path), [])
@@ -154,7 +154,7 @@ final class OnDiskLogView {
     }
 
     /// Returns the batches in `range` that the segment files may not contain yet. These batches come from the broker's
-    /// memory or from its write-ahead journal. A batch that is only partly in `range` is included.
+    /// memory or from its journal. A batch that is only partly in `range` is included.
     private func overlaid(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
         guard depth == .visible else { return replayed(in: range) }
         let start = max(range.lowerBound, segments.last?.end ?? .zero)
@@ -167,8 +167,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns the batches that crash recovery would copy from the write-ahead journal into this log. The result
-    /// contains only the batches that overlap `range`.
+    /// Returns the batches that crash recovery would copy from the journal into this log. The result contains only the
+    /// batches that overlap `range`.
     private func replayed(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
         guard let journal, !range.isEmpty else { return [] }
         let ignoresSyncs = journal.ignoresSyncs
@@ -176,7 +176,7 @@ final class OnDiskLogView {
         guard case .file(let file)? = entries?[PartitionLog.manifestName] else { return [] }
         if ignoresSyncs || manifest?.file !== file || manifest?.version != file.durableVersion {
             // The broker replays the journal into a log even if the log's manifest file is damaged. To model this, fall
-            // back to the last valid header of the manifest file if the current header cannot be decoded.
+            // back to the last valid head of the manifest file if the current head cannot be decoded.
             let lastValid = manifest?.file === file ? manifest?.head : nil
             let content = ignoresSyncs ? file.content : file.durableContent
             manifest = (file, file.durableVersion, Self.head(in: content) ?? lastValid)
@@ -193,7 +193,7 @@ final class OnDiskLogView {
         do throws(DecodeError) {
             return try ManifestHead(decoding: block.payload)
         } catch {
-            // The header of the manifest file is invalid.
+            // The head of the manifest file is invalid.
             return nil
         }
     }

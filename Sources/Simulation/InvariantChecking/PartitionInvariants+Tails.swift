@@ -1,10 +1,10 @@
 internal import Broker
 package import Model
 
-/// The invariants of the batches that a log keeps in memory (decision 0509).
+/// The invariants of the logs' tails (decision 0509).
 extension PartitionInvariants {
-    /// Adds the replica's in-memory batches to the checker's view of the log. Then checks that the following batches
-    /// would survive a power loss:
+    /// Adds the replica's tail to the checker's view of the log. Then checks that the following batches would survive a
+    /// power loss:
     ///
     /// - Each in-memory batch that the replica has acknowledged.
     /// - Each batch that the replica considers durable.
@@ -30,7 +30,7 @@ extension PartitionInvariants {
     }
 
     /// Checks that the batches below the replica's `durableEnd` would really survive a power loss. If such a batch has
-    /// not been synced in a segment file yet, the batch must still be in the write-ahead journal.
+    /// not been synced in a segment file yet, the batch must still be in the journal.
     private func checkDurableEnd(
         _ status: LocalReplicaStatus, on node: BrokerID, visible: OnDiskLogView,
         durable: OnDiskLogView
@@ -44,8 +44,7 @@ extension PartitionInvariants {
         let range = start..<status.durableEnd
         let (synced, readable) = (durable.fingerprints(in: range), visible.fingerprints(in: range))
         // Check that every readable batch in the range is durable. The reverse is not required. Directly after a
-        // simulated power loss, a batch may exist only in the write-ahead journal, where it is durable but not
-        // readable.
+        // simulated power loss, a batch may exist only in the journal, where it is durable but not readable.
         guard synced != readable, !readable.allSatisfy(synced.contains) else { return }
         violations.report(
             .durableIsSynced,
@@ -59,12 +58,11 @@ extension InvariantChecker {
     /// The memory limits for record batches that have not been written to segment files yet. `bytesMax` is the limit
     /// for a whole node. The limit for one log directory is at most the disk size divided by `diskDivisor`.
     private static let tailBudget = (bytesMax: 64 << 20, diskDivisor: 64)
-    /// The fixed overhead in bytes for each log that keeps batches in memory. Both this overhead and the size of the
-    /// batches count toward the memory limit `tailBudget`.
+    /// The fixed overhead in bytes for each log that has a tail. Both this overhead and the size of the batches count
+    /// toward the memory limit `tailBudget`.
     private static let tailBlockSize = 4_096
 
-    /// Checks that the batches that are buffered in memory for one log directory fit into that directory's memory
-    /// budget.
+    /// Checks that the tails of one log directory fit into that directory's memory budget.
     ///
     /// The check uses the last observed state of each replica. The caller must therefore pass all changed replicas to
     /// the checker first.
@@ -77,9 +75,9 @@ extension InvariantChecker {
             sizes.reduce(0) { $1 > 0 ? $0 + $1 + Self.tailBlockSize : $0 }
         }
         let logs = disks.logsWithTails(of: node, in: directory)
-        // Check that the batches that are buffered in memory fit into the memory budget. `tailBytes` is their size when
-        // the checker last observed them, but a flush may have freed some batches since then. So before reporting a
-        // violation, count again, and include only the batches that are not yet written to disk.
+        // Check that the tails fit into the memory budget. `tailBytes` is their size when the checker last observed
+        // them, but a flush may have freed some batches since then. So before reporting a violation, count again, and
+        // include only the batches that are not yet written to disk.
         guard cost(logs.map(\.tailBytes)) > budget,
             case let used = cost(logs.map { $0.unwrittenTailBytes() }), used > budget
         else { return }

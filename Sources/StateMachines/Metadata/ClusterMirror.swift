@@ -24,9 +24,8 @@ public struct ClusterMirror: Sendable {
     /// A number that increases with each change of the mirror or of its topics.
     public let revision: Int64
     public let definition: ClusterMirrorDefinition
-    /// The time at which the mirror last chose its truncation offsets for a failover, or nil if it has not chosen any.
-    /// A failover truncates the mirrored topics to these offsets, so that the topics are transactionally consistent.
-    /// The time is taken when the computation of the offsets begins.
+    /// The time of the mirror's latest cut, or nil if the mirror has no cut. The time is taken when the computation of
+    /// the cut begins.
     public let cutTime: Timestamp?
     /// True if the mirrored consumer group offsets are consistent with the mirrored transactions. This is the case if
     /// the mirror has read the group offsets directly from the source cluster's `__consumer_offsets` topic.
@@ -34,8 +33,7 @@ public struct ClusterMirror: Sendable {
     /// The topics in the order of their names, including the topics that have failed over.
     public let topics: [MirroredTopic]
 
-    /// Returns the time up to which the mirrored topic with this `state` is known to be a complete copy of its source
-    /// topic.
+    /// Returns the time of the cut of the mirrored topic with this `state`.
     public func cutTime(of state: MirroredTopicState) -> Timestamp {
         state.isInCut ? cutTime ?? .none : Timestamp(state.cutTimeMs)
     }
@@ -111,8 +109,7 @@ extension MetadataImage {
         clusterMirrorResources.compactMap(\.clusterMirrorName)
     }
 
-    /// Returns the revision of a cluster mirror, which is a number that increases with each change of the mirror or of
-    /// its topics. Returns nil if the mirror does not exist.
+    /// Returns the revision of a cluster mirror. Returns nil if the mirror does not exist.
     public func revision(ofMirror name: Identifier) -> Int64? {
         config(ClusterMirror.Key.revision, of: ConfigResource(clusterMirror: name))
             .flatMap { Int64($0) }
@@ -128,9 +125,7 @@ extension MetadataImage {
         return names?.split(separator: ",").map { String($0) } ?? []
     }
 
-    /// Returns the time at which a cluster mirror last chose its truncation offsets for a failover, or nil if it has
-    /// not chosen any. A failover truncates the mirrored topics to these offsets, so that the topics are
-    /// transactionally consistent.
+    /// Returns the time of a cluster mirror's latest cut, or nil if the mirror has no cut.
     public func cutTime(ofMirror name: Identifier) -> Timestamp? {
         config(ClusterMirror.Key.cutTime, of: ConfigResource(clusterMirror: name))
             .flatMap { Int64($0) }.map { Timestamp($0) }
@@ -160,9 +155,8 @@ extension MetadataImage {
         return MirroredTopic(id: id, name: topic.name, state: state)
     }
 
-    /// Returns the topic configs with which a planned failover has made the topic read-only, or nil if the topic has no
-    /// such configs. A planned failover sets these configs in the source cluster. The configs stay in effect after the
-    /// failover.
+    /// Returns the topic configs with which a switch has made the topic read-only, or nil if the topic has no such
+    /// configs. A switch sets these configs in the source cluster. The configs stay in effect after the switch.
     public func fence(ofTopic name: Identifier) -> SwitchFence? {
         SwitchFence { config($0, of: ConfigResource(.topic, name)) }
     }

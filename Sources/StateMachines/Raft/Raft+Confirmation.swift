@@ -45,8 +45,8 @@ extension Raft {
     /// Restarts this follower's fetch timeout after the follower has accepted BeginQuorumEpoch. The follower starts no
     /// election until the timeout expires.
     ///
-    /// The delay protects the brokers' leases. A lease is the active controller's guarantee that a broker remains the
-    /// leader of its partitions for a short time. A newly elected controller could violate that guarantee.
+    /// The delay protects the brokers' leases. A newly elected controller could end a broker's leadership before its
+    /// lease has expired.
     ///
     /// This method does not delay the election in two cases:
     ///

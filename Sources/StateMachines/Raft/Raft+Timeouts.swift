@@ -7,8 +7,8 @@ public import Model
 extension Raft {
     /// Returns true if this node is a follower and its fetch timeout has expired.
     ///
-    /// An observer (a follower without a vote) cannot react to the timeout by starting an election. For an observer,
-    /// the result can therefore stay true until it discovers another leader.
+    /// An observer cannot react to the timeout by starting an election. For an observer, the result can therefore stay
+    /// true until it discovers another leader.
     public func hasFetchTimedOut(at now: Instant) -> Bool {
         guard case .follower(let state) = role else { return false }
         return state.fetchDeadline <= now

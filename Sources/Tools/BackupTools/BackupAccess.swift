@@ -107,8 +107,8 @@ package struct BackupAccess: Sendable {
     /// Reads the backup objects that a restore needs, and passes each object to `body`. `body` also receives the offset
     /// ranges that are lost because of damaged objects.
     ///
-    /// - Parameter readsChunks: Whether to download the records too. If false, only each object's manifest (its table
-    ///   of contents) is read, so only missing objects and corrupt manifests are detected.
+    /// - Parameter readsChunks: Whether to download the records too. If false, only each object's manifest is read, so
+    ///   only missing objects and corrupt manifests are detected.
     func read(
         _ selection: RestoreSelection, in sequences: Range<Int64>, of chain: ChainListing,
         readsChunks: Bool = true,

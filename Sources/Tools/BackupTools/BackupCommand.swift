@@ -118,9 +118,8 @@ package enum BackupCommand: Tool {
             verdict.print(to: output, isQuick: isQuick)
         }
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
-        // A backup chain is a full backup with its increments, and `chain` has the newest readable restore point. Exit
-        // with a failure if this chain or a later chain is damaged, because the damaged objects may contain an even
-        // newer restore point.
+        // `chain` has the newest readable restore point. Exit with a failure if this chain or a later chain is damaged,
+        // because the damaged objects may contain an even newer restore point.
         return damagedChain < chain.number ? ExitCode.success : ExitCode.failure
     }
 
@@ -226,7 +225,7 @@ package enum BackupCommand: Tool {
         return damagedChains.isEmpty ? ExitCode.success : ExitCode.failure
     }
 
-    /// Reads and verifies all objects of one backup chain (a full backup with its increments), and prints the result.
+    /// Reads and verifies all objects of one backup chain, and prints the result.
     private static func verify(
         _ chain: ChainListing, of backup: BackupAccess, _ output: ToolOutput
     ) async throws(ToolFailure) -> ChainReport {

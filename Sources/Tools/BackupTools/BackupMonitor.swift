@@ -22,8 +22,8 @@ final class BackupMonitor: Sendable {
         /// The time of the newest restore point whose objects have been read back and verified, as wall-clock time and
         /// as monotonic time.
         var verified: (time: Timestamp?, ageOrigin: Instant) = (nil, SystemClock.monotonic())
-        /// The number of the newest damaged backup chain (a full backup with its increments), and a description of the
-        /// damage. The value is reset to nil once a later chain has a verified restore point.
+        /// The number of the newest damaged backup chain, and a description of the damage. The value is reset to nil
+        /// once a later chain has a verified restore point.
         var damage: (chain: Int64, description: String)?
         /// The last failure since the newest restore point.
         var problem: String?

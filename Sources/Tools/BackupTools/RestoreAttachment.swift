@@ -120,7 +120,7 @@ struct RestoreAttachment: Sendable {
     /// log start offset.
     private struct RemotePrefix {
         let size: Int64
-        /// The manifest (the metadata object in the bucket) of the last remote segment in this range of the log.
+        /// The manifest of the last remote segment in this range of the log.
         let manifest: SegmentManifest
         /// The offset, the leader epochs and the producer state at the end of the last remote segment.
         let state: LogContinuation

@@ -22,8 +22,8 @@ struct TopicWriter {
     }
 
     private static let pendingBytesMax = 16 << 20
-    /// The estimated memory overhead of one chunk, which is a sequence of batches from the backup of one partition. The
-    /// overhead arises because a chunk is a slice of a larger download buffer, and keeps that whole buffer in memory.
+    /// The estimated memory overhead of one chunk. The overhead arises because a chunk is a slice of a larger download
+    /// buffer, and keeps that whole buffer in memory.
     private static let chunkOverheadBytes = 16 << 10
     /// The estimated memory overhead of one record beyond its key, value and headers.
     private static let recordOverheadBytes = 100

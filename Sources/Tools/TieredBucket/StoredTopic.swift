@@ -108,7 +108,7 @@ package struct StoredTopic {
     }
 
     /// The lines of output that report the topic's problems in the bucket: damaged segments, conflicting segments, and
-    /// segment data that lacks its metadata object (manifest).
+    /// segment data that lacks its manifest.
     package var findings: [String] {
         (damage + conflicts).map { "\(label): \($0)" }
             + unfinishedKeys.map {

@@ -194,8 +194,7 @@ extension APICall {
     }
 
     /// Returns the overall health and the problems that `martlet status` reports. The result also lists the partitions
-    /// whose records are lost, missing, corrupt or set aside. A record is set aside if a broker has removed it from the
-    /// log, but keeps it on disk for an operator.
+    /// whose records are lost, missing, corrupt or set aside.
     ///
     /// The checks need the Describe permission on the cluster. Any other user gets the verdict `unverified` without
     /// problems, because the checks would only report their own denied requests.

@@ -60,8 +60,8 @@ final class HealthSeries {
         }
     }
 
-    /// Reads the health data of the control plane, the component that handles this node's cluster metadata. Passes the
-    /// data to `done`, or nil if the control plane does not exist yet. `done` can run on another event loop.
+    /// Reads the health data of the control plane. Passes the data to `done`, or nil if the control plane does not
+    /// exist yet. `done` can run on another event loop.
     private func observeControlPlane(
         _ done: @escaping @Sendable (ControlPlaneHealthData?) -> Void
     ) {

@@ -3,9 +3,9 @@ internal import LogStorage
 internal import Model
 private import Synchronization
 
-/// A thread-safe queue that passes encoded batches from the controller to the event loop that runs Raft, which writes
-/// them to the metadata log. It corresponds to Kafka's `BatchAccumulator`. The queue itself assigns the offsets, so the
-/// controller never waits for that event loop.
+/// A thread-safe queue that passes encoded batches from the controller to the quorum loop, which writes them to the
+/// metadata log. It corresponds to Kafka's `BatchAccumulator`. The queue itself assigns the offsets, so the controller
+/// never waits for that event loop.
 ///
 /// The controller applies records to its state as soon as the queue has accepted them. Dropping a batch would make that
 /// state differ from the log, so the queue drops batches only when this node's term as the Raft leader ends.

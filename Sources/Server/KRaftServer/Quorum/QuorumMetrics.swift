@@ -3,7 +3,7 @@ internal import Raft
 internal import ServerCore
 internal import Telemetry
 
-/// The metrics of the controller quorum. The event loop that runs Raft updates these metrics.
+/// The metrics of the controller quorum. The quorum loop updates these metrics.
 final class QuorumMetrics {
     /// The maximum number of uncommitted appends whose commit latency is measured.
     private static let timedAppendsMax = 1_024

@@ -52,8 +52,7 @@ package final class RaftClient {
         return max(checkpointedEnd, min(raft.highWatermark ?? .zero, raft.log.durableEnd))
     }
 
-    /// Wraps `completion` in a closure that any thread can call. The closure runs `completion` on the event loop that
-    /// replays the metadata log.
+    /// Wraps `completion` in a closure that any thread can call. The closure runs `completion` on the metadata loop.
     func onMetadataLoop<Value: Sendable>(_ completion: @escaping (Value) -> Void)
         -> @Sendable (Value) -> Void
     {

@@ -7,8 +7,7 @@ internal import Records
 internal import ServerCore
 internal import Telemetry
 
-/// The methods that save the records that this node truncates from its metadata log. The records are moved to a
-/// separate place on disk, the set-aside store (docs/design/replication.md).
+/// The methods that set aside the records that this node truncates from its metadata log (docs/design/replication.md).
 ///
 /// The truncated records may have been committed. Raft normally protects committed records by never truncating below
 /// the high watermark, but a node that has just restarted does not know its high watermark. If the other voters have

@@ -1,8 +1,8 @@
 internal import Raft
 private import Synchronization
 
-/// A thread-safe copy of the Raft state. The event loop that runs Raft updates the copy after each Raft event, and the
-/// other event loops read the copy.
+/// A thread-safe copy of the Raft state. The quorum loop updates the copy after each Raft event, and the other event
+/// loops read the copy.
 final class SharedQuorumStatus: Sendable {
     private let stateMachine: Mutex<Raft>
     private let isOutageLasting = Atomic(false)

@@ -7,8 +7,8 @@ private import Synchronization
 /// While the controller is busy, the Raft event loop responds to a broker's heartbeat by repeating the cached response.
 /// The heartbeat also stays in the controller's queue, and the controller handles it later.
 ///
-/// Every response renews the broker's lease, which is the period in which the broker may assume that it still leads its
-/// partitions. The controller must not fence a broker before that lease has expired. Two rules ensure this:
+/// Every response renews the broker's lease. The controller must not fence a broker before that lease has expired. Two
+/// rules ensure this:
 ///
 /// - Before the controller fences or replaces a broker, it must handle all queued heartbeats of that broker, because
 ///   they may have renewed the lease. The controller then removes the cached response, which stops further renewals.
@@ -16,7 +16,7 @@ private import Synchronization
 ///   loop does not use the broker's cached response.
 package final class BrokerSessionTable: Sendable {
     /// The latest heartbeat response that the controller has sent to an unfenced broker. If the controller is too busy
-    /// to respond to a later heartbeat of that broker, the event loop that runs Raft may send this response again.
+    /// to respond to a later heartbeat of that broker, the quorum loop may send this response again.
     package struct Grant: Equatable, Sendable {
         package let term: Term
         package let reply: BrokerHeartbeatReply
@@ -50,8 +50,8 @@ package final class BrokerSessionTable: Sendable {
     }
 
     private struct Session: Equatable {
-        /// The controller's latest heartbeat response to this broker. While the controller is busy, the event loop that
-        /// runs Raft can respond to the broker's heartbeats by repeating this response.
+        /// The controller's latest heartbeat response to this broker. While the controller is busy, the quorum loop can
+        /// respond to the broker's heartbeats by repeating this response.
         ///
         /// The value is nil until the controller has notified the broker that it is unfenced. It becomes nil again when
         /// the controller decides to fence the broker or to replace the broker's registration.

@@ -69,7 +69,7 @@ extension RequestScope {
         }
     }
 
-    /// Runs `body` on the event loop that runs Raft. If `shard.quorum` is nil, closes the request's connection instead.
+    /// Runs `body` on the quorum loop. If `shard.quorum` is nil, closes the request's connection instead.
     func withQuorum(_ body: @escaping @Sendable (RaftDriver) -> Void) {
         guard let quorum = shard.quorum else { return context.closeConnection() }
         quorum.driver.post(body)

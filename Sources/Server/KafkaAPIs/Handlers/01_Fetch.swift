@@ -140,9 +140,9 @@ enum FetchHandler {
             } else if let id = topic?.id {
                 let key = PartitionKey(id, target.key.partition)
                 target.isFollowerDiskFull = isFollowerDiskFull
-                // A follower sets `logCopy` when it replaces its log with a new copy of the leader's log. The leader
-                // then delays the removal of tombstones. A client must not be able to cause that delay, so ignore the
-                // field unless the request comes from a broker.
+                // A follower sets `logCopy` when it rebuilds its log. The leader then delays the removal of tombstones.
+                // A client must not be able to cause that delay, so ignore the field unless the request comes from a
+                // broker.
                 if !isByNode { target.logCopy = nil }
                 found.append(ResolvedFetchPartition(index: index, key: key, target: target))
             } else {

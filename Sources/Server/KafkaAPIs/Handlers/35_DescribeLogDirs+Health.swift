@@ -67,9 +67,8 @@ extension Shard {
         // The response does not depend on the metadata loop, so that a node can report that this loop is blocked.
         if let cutoff { controlPlane?.run { $0.probeLinks(since: cutoff) } }
         func respondAfterScans() {
-            // The health data reports lost records. The broker learns of such losses by scanning the set-aside store,
-            // which keeps records that were removed from the logs. If a scan is pending, wait for it so that the report
-            // is up to date.
+            // The health data reports lost records. The broker learns of such losses by scanning the set-aside store.
+            // If a scan is pending, wait for it so that the report is up to date.
             let awaitsScan =
                 node.configuration.isBroker && node.state == .running
                 && node.setAside.pendingScanCount > 0 && loop.now < arrival + Self.scanWaitMax

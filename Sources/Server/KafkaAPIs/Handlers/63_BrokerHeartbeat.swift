@@ -26,8 +26,8 @@ enum BrokerHeartbeatHandler {
     /// respond in the controller's place, by repeating the controller's previous response (see `BrokerSessionTable`).
     private static let controllerWaitMax = Duration.milliseconds(100)
 
-    /// The pending response to one heartbeat. The controller produces a response. If the controller is slow, the event
-    /// loop that runs Raft may produce a response too. Only the response that is ready first is sent.
+    /// The pending response to one heartbeat. The controller produces a response. If the controller is slow, the quorum
+    /// loop may produce a response too. Only the response that is ready first is sent.
     private final class PendingResponse: Sendable {
         private let context: RequestContext
         private let hasResponded = Atomic(false)
@@ -68,7 +68,7 @@ enum BrokerHeartbeatHandler {
         }
     }
 
-    /// Passes a heartbeat to the controller. Call this method on the event loop that runs the controller.
+    /// Passes a heartbeat to the controller. Call this method on the metadata loop.
     static func handle(
         _ heartbeat: BrokerSessionTable.QueuedHeartbeat, of request: BrokerHeartbeatRequest,
         _ driver: ControllerDriver, completion: @escaping (BrokerHeartbeatResponse) -> Void

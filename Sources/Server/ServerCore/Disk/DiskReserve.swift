@@ -13,8 +13,8 @@ internal import Synchronization
 ///
 /// Some file systems can also run out of inodes. There, the reserve also keeps one empty file for each step.
 ///
-/// A separate file reserves the space for writing the batches that the logs still buffer in memory, and for replaying
-/// the journal. No other write is allowed to use that space.
+/// A separate file reserves the space for writing the logs' tails, and for replaying the journal. No other write is
+/// allowed to use that space.
 public final class DiskReserve: Sendable {
     /// The kinds of writes that may use the reserved disk space when the disk is full, from the least to the most
     /// important.
@@ -46,8 +46,7 @@ public final class DiskReserve: Sendable {
     /// clamped to the range from `sizeMin` to `sizeMax`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// A log directory buffers record batches in memory before it writes them to segment files. The total size of these
-    /// batches is limited to the disk size divided by this value.
+    /// The total size of a log directory's tails is limited to the disk size divided by this value.
     static let diskToTailsRatio: Int64 = 64
 
     /// The full size of the disk reserve in bytes. Releasing reserved space does not change this value.
@@ -70,8 +69,8 @@ public final class DiskReserve: Sendable {
     /// full. The initializer computes the size of the reserve, but does not allocate the space yet. It reuses the file
     /// of the previous broker process, if that file exists.
     ///
-    /// - Parameter tailBytesMax: How many bytes of record batches the directory's logs may buffer in memory in total. A
-    ///   second file reserves the disk space for writing these batches.
+    /// - Parameter tailBytesMax: The limit on the total size of the directory's tails, in bytes. A second file reserves
+    ///   the disk space for writing the tails.
     public init(
         in directory: String, tailBytesMax: Int = 0, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void

@@ -126,8 +126,8 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// A text summary of this broker's removed and damaged records, for the health checks. When the broker removes
-    /// records from a log, it can keep them on disk in the *set-aside store* (docs/design/replication.md).
+    /// A text summary of this broker's set-aside and damaged records, for the health checks
+    /// (docs/design/replication.md).
     ///
     /// Each line describes one category of records, and has four tab-separated fields:
     ///
@@ -193,8 +193,8 @@ extension LogError {
 }
 
 extension Log {
-    /// Writes a warning to the server log that a partition's manifest file, which lists the segments of its log, was
-    /// damaged. Log recovery has rebuilt that file from the segments.
+    /// Writes a warning to the server log that a partition's manifest file was damaged. Log recovery has rebuilt that
+    /// file from the segments.
     public func manifestRebuilt(of partition: TopicPartition, _ damage: String) {
         warn(
             "manifestRebuilt",

@@ -13,8 +13,8 @@ internal import Telemetry
 /// - The listeners, with their TLS and SASL settings.
 /// - The connection limits.
 ///
-/// Each of the broker's event loops (shards) applies the other dynamic configs itself. Any event loop may read from
-/// this object, but only one change may be applied at a time.
+/// Each of the broker's shards applies the other dynamic configs itself. Any event loop may read from this object, but
+/// only one change may be applied at a time.
 ///
 /// Listener, TLS and SASL configs are applied together or not at all. If they are invalid, the node logs an error and
 /// keeps their previous values. The other configs still apply. See docs/design/security.md.

@@ -100,8 +100,8 @@ public final class NodeHealth: Sendable {
     /// The descriptions of the unusable logs of all data loops, sorted by partition name.
     var unusableLogs: [String] { state.withLock { $0.unusableLogs.values.flatMap { $0 } }.sorted() }
 
-    /// Records that the metadata loop (the event loop that replays the metadata log) is responsive. The loop calls this
-    /// method when it starts, and every second after that.
+    /// Records that the metadata loop is responsive. The loop calls this method when it starts, and every second after
+    /// that.
     public func metadataLoopRan(at now: Instant) {
         state.withLock { state in
             state.startedAt = state.startedAt ?? now
@@ -109,14 +109,13 @@ public final class NodeHealth: Sendable {
         }
     }
 
-    /// Records that the quorum loop (the event loop that runs Raft and the heartbeats) is responsive. The loop calls
-    /// this method when it starts, and every second after that.
+    /// Records that the quorum loop is responsive. The loop calls this method when it starts, and every second after
+    /// that.
     public func quorumLoopRan(at now: Instant) {
         state.withLock { $0.quorumLoopRan = now }
     }
 
-    /// Records that a data loop (an event loop that serves clients and partitions) is responsive. Each data loop calls
-    /// this method when it starts, and then once a second.
+    /// Records that a data loop is responsive. Each data loop calls this method when it starts, and then once a second.
     public func dataLoopRan(_ index: Int, at now: Instant) {
         state.withLock { $0.dataLoopsRan[index] = now }
     }
@@ -201,7 +200,7 @@ public final class NodeHealth: Sendable {
 // MARK: - Health data
 
 extension NodeHealth {
-    /// Returns the node's uptime, measured from the start of the event loop that replays the metadata log.
+    /// Returns the node's uptime, measured from the start of the metadata loop.
     package func uptime(at now: Instant) -> Duration {
         state.withLock { max(now - ($0.startedAt ?? now), .zero) }
     }

@@ -1,8 +1,7 @@
 internal import Model
 
 extension PartitionKey {
-    /// Returns the index of the shard (event loop) that owns this partition on a broker with `shardCount` shards
-    /// (decision 0510).
+    /// Returns the index of the shard that owns this partition on a broker with `shardCount` shards (decision 0510).
     ///
     /// A simple `partition % shardCount` would be unbalanced. The controller also assigns leaders to brokers in
     /// round-robin order, so a broker's leaders could all land on a few shards.

@@ -19,8 +19,7 @@ extension TieredPartition {
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
         do throws(LogError) {
-            // Before any local segment is deleted, durably mark the log as tiered in its manifest (the file that lists
-            // the log's segments).
+            // Before any local segment is deleted, durably mark the log as tiered in its manifest.
             //
             // With this mark, log recovery reads the log start offset from the manifest. Without the mark, recovery
             // would advance the log start offset to the first local segment, although tiered storage still has older

@@ -105,8 +105,8 @@ final class SegmentCopy {
             log: .file(file, size: Int(metadata.size)), indexes: indexes)
         upload.indexInterval = partition.log.configuration.indexIntervalBytes
         upload.headerCheck = source.spanVerifier
-        // If the upload finds a corrupt batch in the local segment, report the batch to the log scrubber, which repairs
-        // corrupt logs in the background. A later upload attempt can then upload the repaired segment.
+        // If the upload finds a corrupt batch in the local segment, report the batch to the log scrubber. A later
+        // upload attempt can then upload the repaired segment.
         upload.onCorruption = context.callback { [self] (offset: Offset) in
             guard isWanted() else { return }
             partition.replicaManager.corruptionListener?.reportCorruption(

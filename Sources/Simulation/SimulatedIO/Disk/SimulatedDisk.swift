@@ -36,7 +36,7 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// thread never waits.
     public var threadDelayMax: Duration?
     /// The disk size in bytes that the broker sees. The broker uses this size to compute two limits: the size of its
-    /// write-ahead journal, and the memory for batches that are not yet written to segments.
+    /// journal, and the memory for the tails.
     ///
     /// The simulated disk does not enforce this size. Writes run out of space only while `isFull` is true.
     public var totalBytes = SimulatedFileSystem.freeBytes

@@ -64,9 +64,8 @@ public struct ClusterSpec: Sendable {
 
     /// Returns the disk size (`diskBytes`) for a simulation seed, or nil for the default size.
     ///
-    /// A broker buffers batches in memory before it writes them to the segment files, and derives the size of that
-    /// buffer from the disk size. To test very small buffers, two of every seven seeds get a disk of only 1 or 3 MiB.
-    /// The buffer then holds 16 or 48 KiB for each log directory.
+    /// A broker derives the memory budget for its tails from the disk size. To test very small budgets, two of every
+    /// seven seeds get a disk of only 1 or 3 MiB. The budget is then 16 or 48 KiB for each log directory.
     static func diskBytes(for seed: UInt64) -> Int64? { [2: 1 << 20, 4: 3 << 20][seed % 7] }
 
     var controllers: [Member] { members.filter(\.role.isController) }

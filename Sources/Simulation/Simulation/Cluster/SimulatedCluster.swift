@@ -75,8 +75,8 @@ public final class SimulatedCluster {
         }
     }
 
-    /// The sizes in bytes that the write-ahead journal can have in a simulation. The seed selects a size from this
-    /// list, unless the `ClusterSpec` sets a size.
+    /// The sizes in bytes that the journal can have in a simulation. The seed selects a size from this list, unless the
+    /// `ClusterSpec` sets a size.
     ///
     /// The sizes are small, so that the journal's ring buffer wraps around and fills up. The size 0 disables the
     /// journal.

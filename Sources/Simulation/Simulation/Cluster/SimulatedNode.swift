@@ -97,7 +97,7 @@ public final class SimulatedNode: @unchecked Sendable {
     public private(set) var metadata: MetadataImage?
 
     /// Returns the sorted paths of the files in a replica's partition directory whose names end in `suffix`. The result
-    /// omits the files that the node has moved out of that directory but has kept on disk (set aside).
+    /// omits the files that the node has set aside.
     func paths(of partition: TopicPartition, endingIn suffix: String) -> [String] {
         directories.map { "\($0)/\(partition)" }.flatMap { path in
             (disk.directory(at: path)?.entries.keys.filter { $0.hasSuffix(suffix) } ?? []).sorted()
@@ -254,8 +254,7 @@ public final class SimulatedNode: @unchecked Sendable {
         return status?.hasLease == true
     }
 
-    /// Stalls only the event loop that runs the controller and replays the metadata log. This simulates the processing
-    /// of a very large metadata change.
+    /// Stalls only the metadata loop. This simulates the processing of a very large metadata change.
     public func stallMetadataLoop(for duration: Duration) {
         guard isRunning, let loops = servers.last?.loops else { return }
         timeline.add("node \(id.rawValue)'s metadata loop stalls for \(duration.inMilliseconds) ms")

@@ -256,8 +256,8 @@ final class HealthOracle {
 
     /// Returns the partitions for which the caller must verify the data loss warning `finding`.
     ///
-    /// The result omits a partition if its leader has reported a missing write-ahead journal. Such a leader cannot rule
-    /// out a data loss, so its warning is justified even if no record was lost.
+    /// The result omits a partition if its leader has reported a missing journal. Such a leader cannot rule out a data
+    /// loss, so its warning is justified even if no record was lost.
     private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
         finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }

@@ -72,7 +72,7 @@ final class Application: @unchecked Sendable {
             topic: BankApplication.ledger, partition: 0, value: SharedBytes(utf8: "note"))
         for number in 1...Self.notesPerBatch {
             producer.send(note) { [self] result in
-                // Stop writing after an error, which occurs when a planned failover has made the topic read-only.
+                // Stop writing after an error, which occurs when a switch has made the topic read-only.
                 guard case .success(let written) = result else { return }
                 if number > 1 { offsetsInsideBatches.insert(written.offset.rawValue) }
                 guard number == Self.notesPerBatch else { return }

@@ -7,11 +7,11 @@ internal import SimulatedIO
 /// writes, or if neither does, the cluster mirror must report the problem.
 extension FailoverScenario {
     private static let shortSwitchTimeout = Duration.seconds(4)
-    /// If the link between the clusters fails during a planned failover (`--switch`), the mirror must cancel the
-    /// failover and report the cancellation within this time.
+    /// If the link between the clusters fails during a switch, the mirror must cancel the switch and report the
+    /// cancellation within this time.
     private static let cancellationTimeout = Duration.seconds(40)
 
-    /// Returns the topics in a cluster that a planned failover (`--switch`) has made read-only.
+    /// Returns the topics in a cluster that a switch has made read-only.
     private func fencedTopics(in site: SimulatedSite) -> [Identifier] {
         let image = site.cluster.checker.committedMetadata
         var names: [Identifier] = []
@@ -30,7 +30,7 @@ extension FailoverScenario {
 
     /// Checks the mirror's former source cluster, which is running again after a failover.
     ///
-    /// - After a planned failover (`wasSwitched`), the topics in the former source cluster must be read-only.
+    /// - After a switch (`wasSwitched`), the topics in the former source cluster must be read-only.
     /// - After an unplanned failover, these topics are still writable. The mirror must then report that both clusters
     ///   accept writes.
     func checkFormerSource(wasSwitched: Bool) throws(MirrorViolation) {
@@ -48,9 +48,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Begins a planned failover (`--switch`), and breaks the link between the clusters as soon as the source cluster
-    /// is read-only. Checks that the brokers cancel the failover and make the source cluster writable again, without
-    /// any further request from the command-line tool.
+    /// Begins a switch, and breaks the link between the clusters as soon as the source cluster is read-only. Checks
+    /// that the brokers cancel the switch and make the source cluster writable again, without any further request from
+    /// the command-line tool.
     func interruptSwitch() throws(MirrorViolation) {
         for site in [writable, standby] { site.endFaults() }
         try waitUntilHealthy([writable, standby])
@@ -84,9 +84,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Repeats a planned failover (`--switch`) until all topics have failed over. One `--switch` command misses the
-    /// topics that the mirror adds while the command runs. Before each repetition, this method checks that the
-    /// verification request (`verifySwitch`) fails and advises the user to repeat the command.
+    /// Repeats a switch until all topics have failed over. One `--switch` command misses the topics that the mirror
+    /// adds while the command runs. Before each repetition, this method checks that the verification request
+    /// (`verifySwitch`) fails and advises the user to repeat the command.
     func switchRemainingTopics() throws(MirrorViolation) {
         while true {
             try wait(until: "the switch has ended") {
@@ -119,8 +119,8 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks that a planned failover is rejected if the mirror cannot copy one of its topics. Then excludes that topic
-    /// from the mirror, so that a failover can succeed.
+    /// Checks that a switch is rejected if the mirror cannot copy one of its topics. Then excludes that topic from the
+    /// mirror, so that a failover can succeed.
     ///
     /// The check uses `leftoverTopic`, which matches the mirror's topic patterns. The mirror cannot copy this topic,
     /// because the topic exists in the destination cluster but not in the source cluster.

@@ -259,8 +259,8 @@ package final class FailoverScenario {
 
     // MARK: Failover
 
-    /// Waits until a failover would truncate a mirrored partition in the middle of a record batch. Gives up after a few
-    /// seconds. Without this wait, the simulation would rarely test such a truncation.
+    /// Waits until the cut of a mirrored partition lies in the middle of a record batch. Gives up after a few seconds.
+    /// Without this wait, the simulation would rarely test such a truncation.
     private func waitForCutInsideBatch() {
         // Stop writing transactions to partition 0 of the ledger topic, so that the partition ends with
         // non-transactional batches. Only within these final batches can a failover truncate the log in the middle of a
@@ -294,7 +294,7 @@ package final class FailoverScenario {
         if move == .plannedSwitch {
             for site in [writable, standby] { site.heal() }
             try excludeLeftoverTopic()
-            // In some runs, the source cluster creates a topic while the planned failover is in progress.
+            // In some runs, the source cluster creates a topic while the switch is in progress.
             if isChosen(oneIn: 2) { createLateLedger() }
         } else {
             writable.fail()

@@ -11,8 +11,7 @@ enum Fault: String, CaseIterable, Sendable {
     /// All brokers stop one after another, cleanly or not, and then start in another order.
     case rollingOutage
     case electionStorm
-    /// The event loop that runs the controller and replays the metadata log stalls for up to three seconds. The node's
-    /// other event loops keep running.
+    /// The metadata loop stalls for up to three seconds. The node's other event loops keep running.
     case metadataLoopStall
     /// The AlterPartition request that adds a follower to the ISR is delayed, or its response is lost. The joining
     /// follower may also fail.
@@ -37,7 +36,7 @@ enum Fault: String, CaseIterable, Sendable {
     case segmentDamage
     /// A bit flips in the base offset or the leader epoch of a batch. The batch's checksum covers neither field.
     case batchHeaderDamage
-    /// Damages manifest files, which list the synced segments and batches of a log. There are two variants:
+    /// Damages manifest files. There are two variants:
     ///
     /// - On one stopped broker, some manifest files get a flipped bit or are shortened.
     /// - On all brokers, the manifest files are emptied.
@@ -46,8 +45,8 @@ enum Fault: String, CaseIterable, Sendable {
     /// journal's batches to the segments before it damages the journal, so no record is lost.
     case journalDamage
     /// A broker loses the newest batches, which it has not written to the segment files yet. These batches exist only
-    /// in the broker's memory and in its write-ahead journal. The fault kills the broker with `kill -9`, and then
-    /// damages the journal.
+    /// in the broker's memory and in its journal. The fault kills the broker with `kill -9`, and then damages the
+    /// journal.
     case tailLoss
     /// The newest segments of a log are removed or shortened while the broker is down.
     case logEndLoss

@@ -73,7 +73,7 @@ extension FaultInjector {
         // 1. A thread for fsyncs and checkpoints.
         // 2. A thread for slow background work.
         // 3. A thread for the journal.
-        // 4. A thread that writes the logs' in-memory batches to their segments.
+        // 4. A thread that writes the logs' tails to their segments.
         let thread = 4 * random.nextInt(node.directories.count) + [1, 1, 3, 4][random.nextInt(4)]
         markForRestart(node)
         node.disk.hang(thread: thread, for: length)

@@ -38,9 +38,8 @@ extension FaultInjector {
         return true
     }
 
-    /// Empties the logs' manifest files on all serving brokers. A manifest file lists a log's segments and stores its
-    /// log start offset. All replicas lose this file, so a replica cannot recover the stored offset from another
-    /// replica.
+    /// Empties the logs' manifest files on all serving brokers. A manifest file stores its log's start offset. All
+    /// replicas lose this file, so a replica cannot recover the stored offset from another replica.
     ///
     /// This fault can occur in production. Manifest files are named `.martlet_manifest.deleted`, so a cleanup script
     /// for `*.deleted` files would remove them.
@@ -128,7 +127,7 @@ extension FaultInjector {
     /// Kills a broker, calls `damage` to corrupt the broker's files, and starts the broker again.
     ///
     /// Before it calls `damage`, this method flushes the simulated page cache. Every acknowledged record is then on
-    /// disk, either in a segment or in the broker's write-ahead journal.
+    /// disk, either in a segment or in the broker's journal.
     private func restart(_ node: SimulatedNode, after damage: () -> Void) {
         node.kill()
         node.disk.writeBack()

@@ -32,7 +32,7 @@ enum Feature: String, CaseIterable, Sendable {
     case followerFetching
     /// Records span several sectors, so a write can be torn inside a record.
     case largeRecords
-    /// Each log directory has a journal, which is a ring buffer on disk that makes small writes durable. The simulation
-    /// deliberately uses a small journal, so that the ring buffer wraps around and fills up during a run.
+    /// Each log directory has a journal. The simulation deliberately uses a small journal, so that its ring buffer
+    /// wraps around and fills up during a run.
     case journal
 }

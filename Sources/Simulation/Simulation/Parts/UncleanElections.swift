@@ -55,9 +55,9 @@ final class UncleanElections: SwarmPart {
         let followers = cluster.shuffled(Array(replicas.dropLast()))
         let (stale, other) = (followers[0], followers[1])
         if workload.isCompacted, cluster.isChosen(oneIn: 3) {
-            // Try to elect a follower while it is replacing its log with a new copy from the leader. A follower needs
-            // such a copy if the leader has compacted records before the follower could fetch them. Throttle the
-            // copying, so that it is still running at the time of the election.
+            // Try to elect a follower while it is rebuilding its log. A follower needs a rebuild if the leader has
+            // compacted records before the follower could fetch them. Throttle the copying, so that it is still running
+            // at the time of the election.
             workload.admin.configureCluster(Self.throttle, "100")
             leaveBehind([stale])
             stale.start()

@@ -385,7 +385,7 @@ public final class TargetedFaultScenario {
     /// (docs/design/tiered-storage.md).
     ///
     /// The scenario waits until retention has deleted a segment. It then erases `log-start-offset-checkpoint` and each
-    /// replica's manifest, the file that lists the log's segments.
+    /// replica's manifest.
     ///
     /// The restarted brokers suspend retention, because the missing first records might be in tiered storage. The
     /// brokers must resume retention when they find that the partition has no remote segments.

@@ -52,8 +52,7 @@ extension MetadataDraft {
     /// Removes a topic from its cluster mirror before the topic is deleted.
     ///
     /// The method normally keeps the topic's mirror state, in case the topic is undeleted later. That state contains
-    /// the offsets to which a failover must truncate the logs. The state is discarded if the deletion is permanent, or
-    /// if the topic has already failed over.
+    /// the topic's cut. The state is discarded if the deletion is permanent, or if the topic has already failed over.
     mutating func retainMirrorState(ofDeletedTopic id: TopicID) {
         let resource = ConfigResource(mirroredTopic: id)
         guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
@@ -63,7 +62,7 @@ extension MetadataDraft {
         // timestamp, `cutTime`. The deleted topic needs its own timestamp, because it receives no more records while
         // the shared timestamp keeps advancing.
         //
-        // If a planned failover is in progress, also remove the topic from that failover.
+        // If a switch is in progress, also remove the topic from that switch.
         if state.isInCut {
             state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
             state.isInCut = false

@@ -148,10 +148,10 @@ extension MirrorHealthData {
 }
 
 extension ClusterHealthData {
-    /// Reports the topics that are read-only because of a planned failover (`martlet cluster-mirrors --switch`).
+    /// Reports the topics that are read-only because of a switch (`martlet cluster-mirrors --switch`).
     ///
-    /// A planned failover blocks writes in the mirror's source cluster. The source cluster shows this finding until the
-    /// destination cluster confirms that the failover has completed.
+    /// A switch blocks writes in the mirror's source cluster. The source cluster shows this finding until the
+    /// destination cluster confirms that the switch has completed.
     var fenceFindings: [HealthFinding] {
         let names = Set(nodesWithCurrentMetadata.flatMap(\.fencedTopics)).sorted()
         guard let first = names.first else { return [] }

@@ -1,7 +1,6 @@
 internal import Model
 
-/// The health checks for lost, missing and corrupt records. These checks also report *set-aside* records, which a
-/// broker has removed from a log but still keeps on disk.
+/// The health checks for lost, missing and corrupt records. These checks also report set-aside records.
 extension ClusterHealthData {
     var recordFindings: [HealthFinding] {
         let nodes = observedNodes

@@ -10,8 +10,8 @@ package struct RecoveryConfirmation: Sendable {
     /// The brokers that are waiting for the operator to confirm the recovery of the metadata quorum. These brokers
     /// suspend retention and compaction until then.
     package private(set) var examined: Set<BrokerID> = []
-    /// Warnings for the operator about committed records that consumers cannot read. The brokers in `examined` have
-    /// moved these records out of their partition logs, but still keep them on disk.
+    /// Warnings for the operator about committed records that consumers cannot read. The brokers in `examined` have set
+    /// these records aside.
     ///
     /// If a broker's list of such records may be incomplete, the array has a warning about that too.
     package private(set) var unservedRecords: [String] = []

@@ -2,13 +2,11 @@ package import InternalRecords
 package import Model
 package import TextFormats
 
-/// The state of a cluster mirror, as one broker of the destination cluster reports it (docs/design/health.md).
+/// The state of a cluster mirror, as one broker of the destination cluster reports it (docs/design/health.md and
+/// decision 0380).
 ///
 /// Every broker reads the mirror's name and its coordinator from the metadata. Only the coordinator's report also
 /// includes the mirror's progress.
-///
-/// A *cut* is a transactionally consistent set of offsets, to which a failover truncates the mirrored partitions
-/// (decision 0380).
 package struct MirrorHealthData: Hashable, Sendable {
     /// The progress of one mirrored topic. An optional property is nil if its value is unknown, or if the topic has
     /// failed over.
@@ -62,8 +60,7 @@ package struct MirrorHealthData: Hashable, Sendable {
     /// had all records of the source topic.
     package var lagTime: Duration? { activeTopics.compactMap(\.lagTime).max() }
 
-    /// The age of the newest data that a failover would keep. A failover truncates each topic to its latest
-    /// transactionally consistent offsets. If the age differs between topics, the value is the greatest age.
+    /// The age of the mirror's cut. If the age differs between topics, the value is the greatest age.
     package var cutAge: Duration? { activeTopics.compactMap(\.cutAge).max() }
 }
 
@@ -89,7 +86,7 @@ extension MirrorHealthData.Topic {
         // partitions may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
         // A negative `lagMs` means that the mirror is not copying the partition, so the lag must be estimated. The
-        // estimate is `cutAge`, which measures how far out of date the topic would be if it failed over now.
+        // estimate is `cutAge`.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
             partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
         }.max()

@@ -197,7 +197,7 @@ package struct FailingService: Hashable, Sendable {
 
 /// A summary of one category of data problems on a node (docs/design/replication.md). Examples of categories are:
 ///
-/// - Set-aside records. The node has removed these records from a partition log, but keeps a copy on disk.
+/// - Set-aside records.
 /// - Lost records.
 /// - Corrupt records.
 package struct SetAsideSummary: Hashable, Sendable {

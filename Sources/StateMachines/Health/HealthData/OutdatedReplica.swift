@@ -7,7 +7,7 @@ internal import TextFormats
 /// fetched them. As a result, the replica may still contain records that were deleted or aborted.
 package struct OutdatedReplica: Hashable, Sendable {
     package let partition: TopicPartition
-    /// The reason why the replica cannot currently replace its log with a new copy from the leader.
+    /// The reason why the replica cannot currently rebuild its log.
     package let obstacle: String
 
     package init(partition: TopicPartition, obstacle: String) {

@@ -59,14 +59,14 @@ package enum ClusterMirrorsCommand: Tool {
         "resume": .resume, "stop": .stop, "switch": .switchOver, "list": .describe,
         "describe": .describe,
     ]
-    /// The default time limit of a command. A planned failover (`--switch`) waits for the source cluster's open
-    /// transactions, so the limit must be long enough for such a transaction to time out.
+    /// The default time limit of a command. A switch waits for the source cluster's open transactions, so the limit
+    /// must be long enough for such a transaction to time out.
     private static let defaultTimeoutMs: Int64 = 120_000
-    /// The minimum timeout of each request during a planned failover (`--switch`).
+    /// The minimum timeout of each request during a switch.
     ///
-    /// A planned failover blocks the source cluster's producers, so a user might choose a low `--timeout-ms`. When that
-    /// timeout expires, the tool sends a request to cancel the failover. This minimum gives the cancellation request
-    /// enough time to complete.
+    /// A switch blocks the source cluster's producers, so a user might choose a low `--timeout-ms`. When that timeout
+    /// expires, the tool sends a request to cancel the switch. This minimum gives the cancellation request enough time
+    /// to complete.
     private static let switchRequestTimeoutMin = Duration.seconds(60)
 
     package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)

@@ -34,8 +34,8 @@ struct MirrorOperation {
         // failover removes are no longer available.
         let isFailover = action == .stop || action == .switchOver
         let before = isFailover ? try await describe()?.mirrors.first : nil
-        // A planned failover makes the source cluster's topics read-only. Perform a dry run first and print its output.
-        // That output includes the commands with which the user can make the topics writable again.
+        // A switch makes the source cluster's topics read-only. Perform a dry run first and print its output. That
+        // output includes the commands with which the user can make the topics writable again.
         if action == .switchOver {
             var preview = command
             preview.isDryRun = true
@@ -158,8 +158,8 @@ struct MirrorOperation {
         return reportFailures(of: topics)
     }
 
-    /// Cancels a planned failover (`--switch`) that has failed or timed out. The topics that have not failed over yet
-    /// return to normal mirroring, and become writable again in the source cluster.
+    /// Cancels a switch that has failed or timed out. The topics that have not failed over yet return to normal
+    /// mirroring, and become writable again in the source cluster.
     ///
     /// - Returns: An error that reports the unfinished failover, even if the cancellation has succeeded. Nil if there
     ///   was nothing to cancel.

@@ -9,8 +9,8 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// Repairs `__remote_log_metadata` by using the segment manifests in the tiered storage bucket. A segment manifest is
-/// an object that describes one uploaded segment (docs/design/tiered-storage.md).
+/// Repairs `__remote_log_metadata` by using the segment manifests in the tiered storage bucket
+/// (docs/design/tiered-storage.md).
 struct IndexRepair {
     let admin: Admin
     let client: ClientConfiguration

@@ -150,13 +150,13 @@ struct NodeFileInspector: Sendable {
     /// Returns an error finding if a stopped Martlet node has left a log directory that is not ready for Apache Kafka.
     ///
     /// A directory is not ready in either of these cases:
-    /// - Some records are only in Martlet's write-ahead journal, which Kafka does not read.
-    /// - The guard subdirectory (`KafkaGuard`) still exists. Martlet creates it to prevent Kafka from starting.
+    /// - Some records are only in Martlet's journal, which Kafka does not read.
+    /// - The guard still exists.
     private func journalFinding(in directory: String, among directories: [String]) -> HealthFinding?
     {
         do {
             // Skip the directory if its node is running. A running node normally has records that are only in its
-            // write-ahead journal. The node writes these records to the segments when it stops cleanly.
+            // journal. The node writes these records to the segments when it stops cleanly.
             guard try !LinuxDirectoryLock.isHeld(on: directory) else { return nil }
             let recovery = try JournalRecovery(
                 of: directory, among: directories, isDryRun: true, on: host.fileSystem)

@@ -64,7 +64,7 @@ package enum DumpLogSegments: Tool {
     }
 
     /// Returns a warning if `path` is a segment of a node that has not stopped cleanly. Such a segment may lack the
-    /// newest records, which are then only in the node's write-ahead journal.
+    /// newest records, which are then only in the node's journal.
     private static func journalWarnings(for path: String, _ host: ToolContext) throws(FileError)
         -> [String]
     {

@@ -6,8 +6,7 @@ internal import Ports
 internal import ToolKit
 
 /// The command `martlet storage replay-journal`, which makes the log directories of a stopped node ready for Apache
-/// Kafka (decision 0508). It then removes each directory's *guard*, the subdirectory that keeps Kafka from starting.
-/// The command handles each log directory independently.
+/// Kafka (decision 0508). It then removes each directory's guard. The command handles each log directory independently.
 struct ReplayJournalCommand {
     /// The flags of the `storage` tool that only this command accepts.
     static let flags = [

@@ -175,8 +175,7 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         var written: Set<String> = []
         store.onChange = { [unowned self] key, _ in
             // Check that the backup never changes or deletes an object that it has written. The only exception is an
-            // end pointer, which is a small object that names the newest restore point. The backup deletes the previous
-            // end pointer when it has written a new end pointer.
+            // end pointer. The backup deletes the previous end pointer when it has written a new end pointer.
             if ObjectName(endPointerKey: key) == nil, !written.insert(key).inserted {
                 report("objectsAreImmutable: \(key) changed")
             }
@@ -301,8 +300,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
             let fileSystem = SimulatedFileSystem(
                 node.disk, SimulatedProcess(host: "reader", time: cluster.time))
             node.kill()
-            // Replay the node's write-ahead journals before reading the logs. The node was killed, so its newest
-            // records may not be in the segment files yet.
+            // Replay the node's journals before reading the logs. The node was killed, so its newest records may not be
+            // in the segment files yet.
             for directory in node.directories {
                 _ = try JournalRecovery(of: directory, among: node.directories, on: fileSystem)
             }

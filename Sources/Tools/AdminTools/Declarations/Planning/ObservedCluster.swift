@@ -17,7 +17,7 @@ struct ObservedCluster: Sendable {
         /// The replication factor, or nil if the partitions have different numbers of replicas.
         var replicationFactor: Int? { Set(replicaCounts).count == 1 ? replicaCounts.first : nil }
 
-        /// The names of the configs that keep this topic read-only because of a planned failover to another cluster.
+        /// The names of the configs that keep this topic read-only because of a switch to another cluster.
         /// `martlet apply` never changes these configs.
         ///
         /// The list is empty if no failover has made the topic read-only.
@@ -26,8 +26,7 @@ struct ObservedCluster: Sendable {
         }
 
         /// The topic's config overrides that `martlet export` and `martlet apply --prune` work with. The dictionary
-        /// omits the configs that store internal state, namely the state of a reassignment, a restore or a planned
-        /// failover.
+        /// omits the configs that store internal state, namely the state of a reassignment, a restore or a switch.
         var declarableOverrides: [String: String] {
             let stateKeys = ThrottleMark.listKeys + fenceKeys
             return overrides.filter {
