@@ -28,7 +28,8 @@ DIRECTORY = Path(".build/edit")
 STATE = DIRECTORY / "state.json"
 # The texts from which the modules were compiled, named by their digests.
 TEXTS = DIRECTORY / "texts"
-TEST_MAIN = Path(__file__).with_name("SwiftTestsMain.swift")
+# The entry point of the test executable. SwiftPM's own entry point imports every test target.
+TEST_MAIN = "import Testing\nawait __swiftPMEntryPoint() as Never\n"
 COMPILER_ENVIRONMENT = {**os.environ, "LD_PRELOAD": "libmimalloc.so"}
 
 
@@ -277,11 +278,11 @@ class Build:
                     finished.result()
 
     def test_main(self):
-        output = DIRECTORY / f"{TEST_MAIN.stem}-{self.digest}.o"
-        if modified(output) < modified(TEST_MAIN):
-            for outdated in DIRECTORY.glob(f"{TEST_MAIN.stem}-*.o"):
-                outdated.unlink()
-            run(["swiftc", "-parse-as-library", "-c", TEST_MAIN, "-o", output], "Compiling the test entry point")
+        source, output = DIRECTORY / "main.swift", DIRECTORY / "main.o"
+        if self.stamps.get(str(output)) != TEST_MAIN or not output.exists():
+            source.write_text(TEST_MAIN)
+            run(["swiftc", "-c", source, "-o", output], "Compiling the test entry point")
+            self.stamps[str(output)] = TEST_MAIN
         return str(output)
 
     def link(self, names, more_objects=()):
