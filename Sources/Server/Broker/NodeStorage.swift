@@ -109,21 +109,7 @@ final class NodeStorage {
             let isRolledBack = try metadata.updateMarkers(
                 configuration,
                 partitionDirectories: checked.replicaDirectories.map(\.directory.path))
-            let opening = metadata.log.recoveryReport
-            if let damage = opening.manifestDamage { log.manifestRebuilt(of: .metadata, damage) }
-            for entry in opening.setAside { log.recordsSetAside(entry) }
-            if opening.truncatedBytes > 0 || opening.segmentsRemoved > 0 {
-                // A torn last write is normal after a power loss. Anything more is corruption, which a controller can
-                // repair from the other controllers if there are any.
-                log.warn(
-                    "metadataLogTailTruncated",
-                    [
-                        "logEnd": metadata.log.logEndOffset.rawValue,
-                        "bytesCutOff": opening.truncatedBytes,
-                        "segmentsRemoved": opening.segmentsRemoved,
-                        "fault": opening.firstCorruption ?? "none",
-                    ])
-            }
+            log.metadataLogRecovered(metadata)
             if isRolledBack { log.metadataLogRolledBack(to: metadata.log.logEndOffset) }
             if metadata.dataLossMarker.exists, configuration.isController {
                 log.warn(
@@ -146,6 +132,25 @@ final class NodeStorage {
 }
 
 extension Log {
+    /// Logs what recovery has changed in the metadata log.
+    fileprivate func metadataLogRecovered(_ metadata: MetadataStore) {
+        let opening = metadata.log.recoveryReport
+        if let damage = opening.manifestDamage { manifestRebuilt(of: .metadata, damage) }
+        for entry in opening.setAside { recordsSetAside(entry) }
+        if opening.truncatedBytes > 0 || opening.segmentsRemoved > 0 {
+            // A torn last write is normal after a power loss. Anything more is corruption, which a controller can
+            // repair from the other controllers if there are any.
+            warn(
+                "metadataLogTailTruncated",
+                [
+                    "logEnd": metadata.log.logEndOffset.rawValue,
+                    "bytesCutOff": opening.truncatedBytes,
+                    "segmentsRemoved": opening.segmentsRemoved,
+                    "fault": opening.firstCorruption ?? "none",
+                ])
+        }
+    }
+
     /// Logs that the metadata log is shorter than it was in an earlier run of the node.
     fileprivate func metadataLogRolledBack(to end: Offset) {
         warn(

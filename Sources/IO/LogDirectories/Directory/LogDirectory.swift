@@ -341,7 +341,8 @@ public final class LogDirectory: Sendable {
         (properties.directoryID, properties.isDirectoryIDHidden) = (id, isHidden)
         try onDisk { () throws(FileError) in
             // Create the set-aside store now, under the name that the older releases can parse.
-            if !fileSystem.exists(SetAsideStore(in: path, on: fileSystem).path) {
+            let stores = LogDirectoryName.setAsideStores.map { PathName.join(path, $0) }
+            if !stores.contains(where: { fileSystem.exists($0) }) {
                 try fileSystem.createDirectory(
                     PathName.join(path, LogDirectoryName.legacySetAsideStore), withParents: false)
                 try fileSystem.syncDirectory(path)

@@ -116,12 +116,11 @@ enum DescribeConfigsHandler {
                 "Broker \(view.nodeID.rawValue) cannot describe the configs of broker "
                 + "\(resource.resourceName.text). Send the request to that broker."
             return result
+        case .group where resource.resourceName.isEmpty:
+            result.errorCode = .invalidRequest
+            result.errorMessage = "Group name must not be empty"
+            return result
         case .group:
-            guard !resource.resourceName.isEmpty else {
-                result.errorCode = .invalidRequest
-                result.errorMessage = "Group name must not be empty"
-                return result
-            }
             entries = { view.settings.groupEntries(view.overrides(.group, resource.resourceName)) }
         case .clientMetrics where resource.resourceName.isEmpty:
             result.errorCode = .invalidRequest

@@ -1,3 +1,4 @@
+internal import Health
 package import LogManager
 package import LogStorage
 internal import Metadata
@@ -125,8 +126,7 @@ extension Partition {
                 "partition": name, "to": future.directory.path, "lag": future.lag,
                 "cause":
                     "The partition grows faster than its move or rebuild can copy the records.",
-                "remedy":
-                    "Raise replica.alter.log.dirs.io.max.bytes.per.second, or reduce the partition's writes.",
+                "remedy": Remedy.raiseCopyThrottle,
             ])
     }
 

@@ -53,6 +53,9 @@ extension Remedy {
         "wait, repeat the command that started the move with a higher --throttle, or raise "
             + "leader.replication.throttled.rate and follower.replication.throttled.rate")
 
+    package static let raiseCopyThrottle = keepingData(
+        "raise replica.alter.log.dirs.io.max.bytes.per.second, or reduce the partition's writes")
+
     package static func waitForFollower(_ id: BrokerID) -> Remedy {
         .keepingData(
             "wait if the follower's offset advances; otherwise read the log of broker \(id.rawValue), and check "

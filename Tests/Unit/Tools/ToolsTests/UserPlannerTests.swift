@@ -150,7 +150,7 @@ struct UserPlannerTests {
     func `a placeholder is recognized, but the signs of a random password are not`(
         text: String, isPlaceholder: Bool
     ) {
-        #expect(Placeholder.occurs(in: text) == isPlaceholder)
+        #expect(TemplatePlaceholder.occurs(in: text) == isPlaceholder)
     }
 
     // MARK: ACLs

@@ -99,7 +99,7 @@ struct ResourceFileLoader {
             throw FieldError(
                 message: "The password is empty or is not UTF-8.", location: secret.location)
         }
-        guard !Placeholder.occurs(in: text) else {
+        guard !TemplatePlaceholder.occurs(in: text) else {
             throw FieldError(
                 message: "The password in the key \(secret.value.key) of the Secret "
                     + "\(secret.value.name) is an unresolved placeholder, which everyone who can read "

@@ -84,7 +84,7 @@ struct StrimziReader {
 
     private mutating func warnAboutPlaceholder(in field: ResourceField) throws(FieldError) {
         let text = try field.text()
-        guard Placeholder.occurs(in: text) else { return }
+        guard TemplatePlaceholder.occurs(in: text) else { return }
         diagnostics.warn(
             "The name \(text) looks like an unresolved placeholder, and is used literally.",
             at: field.location)

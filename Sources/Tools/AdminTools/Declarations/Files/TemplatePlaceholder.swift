@@ -3,7 +3,7 @@ internal import Configuration
 /// The detection of template placeholders that a deployment pipeline has left unresolved, such as `${PASSWORD}`.
 ///
 /// A random password can contain any sign, so a text counts only if the signs enclose something that looks like a name.
-enum Placeholder {
+enum TemplatePlaceholder {
     /// The delimiters of shells, Kubernetes, CI systems and Helm, which can occur anywhere in a text.
     private static let embedded = [("${", "}"), ("$(", ")"), ("{{", "}}"), ("#{", "}")]
     /// The delimiters that count only around a whole text.
