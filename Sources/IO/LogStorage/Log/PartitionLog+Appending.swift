@@ -84,8 +84,8 @@ extension PartitionLog {
         let next = epochCache(afterAppending: headers, starts: epochStarts)
         if let next {
             try saveEpochsBeforeAppend(next)
-        } else if endAfterGap != nil, !areEpochsSaved {
-            // The file may list a truncated epoch, which recovery would mistake for a compacted epoch start.
+        } else if endAfterGap != nil, try epochFileListsTruncatedEpoch() {
+            // Recovery would mistake a truncated epoch in an offset gap for a compacted epoch start.
             _ = try writeEpochs(isDurable: true)
         }
         defer {

@@ -48,6 +48,21 @@ extension PartitionLog {
         try onDisk { () throws(FileError) in try file.write(next.entries, isDurable: true) }
     }
 
+    /// Returns true if the leader epoch checkpoint has an entry that a truncation has removed from the log.
+    func epochFileListsTruncatedEpoch() throws(LogError) -> Bool {
+        guard isOnDisk, !areEpochsSaved else { return false }
+        let stored: [LeaderEpochCache.Entry]
+        do throws(LogError) {
+            stored = try LeaderEpochFile(in: directory, on: fileSystem).read() ?? []
+        } catch {
+            // Recovery restores no entry from a corrupt file.
+            guard case .corruptFile = error else { throw error }
+            return false
+        }
+        let current = Set(epochs.entries)
+        return stored.contains { $0.startOffset >= logStartOffset && !current.contains($0) }
+    }
+
     /// Adds the compacted epoch starts of `stored` to a leader epoch cache that recovery has rebuilt from the batches.
     func restoreCompactedEpochStarts(from stored: LeaderEpochCache) throws(LogError) {
         let rebuilt = Set(epochs.entries)
