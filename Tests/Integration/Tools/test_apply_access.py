@@ -307,6 +307,12 @@ class Lockouts(CertificateLockout, AccessCase):
             self.assertIn("is an unresolved placeholder", self.apply(path, "--yes", code=1, variables=variables))
         self.assertNotIn("blank", self.tool("export").stdout)
 
+    def test_one_variable_does_not_provide_the_passwords_of_two_secrets(self):
+        path = self.file(user("twin-a", "a", "Read"), user("twin.a", "b", "Read"))
+        output = self.apply(path, code=1, variables={"MARTLET_SECRET_TWIN_A_PASSWORD": PASSWORD})
+        self.assertIn("would provide both the passwords twin-a/password and twin.a/password", output)
+        self.assertNotIn("twin", self.tool("export").stdout)
+
     def test_a_client_with_a_delegation_token_needs_consent_to_revoke_the_right_of_the_tokens_owner(self):
         owner = user("pipeline", "a", "Read")
         reduced = self.file(owner)

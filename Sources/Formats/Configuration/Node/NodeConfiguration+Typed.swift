@@ -19,7 +19,7 @@ extension NodeConfiguration {
         Self.principals(in: settings.text("super.users") ?? "")
     }
     /// Splits a list of principals at semicolons, because distinguished names contain commas.
-    static func principals(in text: String) -> Set<Identifier> {
+    package static func principals(in text: String) -> Set<Identifier> {
         Set(
             text.split(separator: ";").map { Identifier(String($0).trimmed) }.filter { !$0.isEmpty }
         )

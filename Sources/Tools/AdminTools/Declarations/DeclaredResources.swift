@@ -92,7 +92,7 @@ package struct DeclaredResources: Sendable {
         try await PlanExecutor(
             admin: admin, entropy: LinuxEntropy(), reassignment: reassignment, report: report
         ).execute(plan.changes)
-        try await verify(with: admin, options)
+        try await verify(plan, with: admin, options)
         report("Applied changes: \(plan.steps.count).")
         return ExitCode.success
     }
@@ -124,11 +124,9 @@ package struct DeclaredResources: Sendable {
     /// Waits until the cluster matches the resource files. The wait is needed because brokers learn of a change only
     /// after the controller has accepted it.
     ///
-    /// If this client can no longer read the cluster's state, the method only prints a warning, because the applied
-    /// changes may include this client's own password or ACLs.
-    ///
-    /// - Throws: `failed` if the cluster still differs from the files.
-    private func verify(with admin: Admin, _ options: Options)
+    /// - Throws: `failed` if the cluster still differs from the files or cannot be read. If the plan has locked out this
+    ///   client, the operator has consented to that, so an unreadable cluster causes only a warning.
+    private func verify(_ plan: ResourcePlan, with admin: Admin, _ options: Options)
         async throws(ToolFailure)
     {
         var options = options
@@ -137,8 +135,11 @@ package struct DeclaredResources: Sendable {
         for _ in 0..<Self.verification.attempts {
             do { remaining = try await makePlan(with: admin, options).changes } catch {
                 guard case .failed(let cause) = error else { throw error }
-                return host.output.error(
-                    "warning: The cluster accepted all changes, but they are unverified. \(cause)")
+                let message = "The cluster accepted all changes, but they are unverified. \(cause)"
+                guard plan.locksOutClient else {
+                    throw .failed("\(message) Run the command again.")
+                }
+                return host.output.error("warning: \(message)")
             }
             if remaining.isEmpty { return }
             await admin.sleep(for: Self.verification.pause)

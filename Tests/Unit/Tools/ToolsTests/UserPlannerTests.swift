@@ -212,13 +212,15 @@ struct UserPlannerTests {
             [user("*", [onCluster(.deny, "User:*", .alter, from: "10.1.0.0/16")])],
             [user("*", [AclBinding(.deny, "User:*", .describe, on: .topic, "*")])],
         ] {
-            #expect(try plan(users, topics: ["t1"]).risks.count == 1)
+            let lockout = try plan(users, topics: ["t1"])
+            #expect(lockout.risks.count == 1 && lockout.locksOutClient)
         }
         for users in [
             [user("deployer", [topics, onCluster(.allow, "User:deployer", .all)])],
             [user("*", [onCluster(.deny, "User:*", .alter, from: "192.0.2.1")])],
         ] {
-            #expect(try !plan(users, topics: ["t1"]).needsConsent)
+            let harmless = try plan(users, topics: ["t1"])
+            #expect(!harmless.needsConsent && !harmless.locksOutClient)
         }
         cluster.security.superUsers = ["User:deployer"]
         #expect(try !plan([user("deployer")], topics: ["t1"]).needsConsent)

@@ -22,9 +22,8 @@ extension ClusterObserver {
             configs.first { $0.name == key }
         }
         // Apache Kafka omits the settings of its authorizer if they are not set, and otherwise omits their values.
-        cluster.security.superUsers = config(Self.superUsersKey)?.value.map { list in
-            Set(list.split(separator: ";").map { Identifier(String($0).trimmed) })
-        }
+        cluster.security.superUsers = config(Self.superUsersKey)?.value
+            .map(NodeConfiguration.principals)
         if let config = config(Self.allowEveryoneKey) {
             cluster.security.allowsEveryone = config.value.map { $0.trimmed.lowercased() == "true" }
         }

@@ -26,6 +26,7 @@ struct ResourceFileLoader {
         }
         for path in paths { try loader.read(path == "-" ? "/dev/stdin" : path, isNamed: true) }
         var declarations = loader.reader.declarations
+        loader.checkVariables(of: declarations.users.compactMap(\.login?.secret))
         for index in declarations.users.indices {
             guard let secret = declarations.users[index].login?.secret else { continue }
             do {
@@ -71,6 +72,22 @@ struct ResourceFileLoader {
             case .invalid(let line, let message):
                 reader.diagnostics.error(message, at: FileLocation(path: path, line: line))
             }
+        }
+    }
+
+    /// Reports an error if one environment variable would provide the passwords of different Secrets, such as `team-a`
+    /// and `team.a`. Each of those users could otherwise log in as the other.
+    private mutating func checkVariables(of secrets: [Declared<SecretReference>]) {
+        var owners: [String: SecretReference] = [:]
+        for secret in secrets where HostProcess.environment[secret.value.variable] != nil {
+            let (own, variable) = (secret.value, secret.value.variable)
+            guard let other = owners.updateValue(own, forKey: variable), other != own else {
+                continue
+            }
+            reader.diagnostics.error(
+                "\(variable) would provide both the passwords \(other.name)/\(other.key) and "
+                    + "\(own.name)/\(own.key). Unset it, and pass these passwords with --secrets-dir.",
+                at: secret.location)
         }
     }
 

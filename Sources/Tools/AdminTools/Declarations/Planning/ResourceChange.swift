@@ -128,6 +128,8 @@ struct ResourcePlan: Sendable {
     /// The risks that concern the whole plan instead of a single change. The operator must accept these risks before
     /// the plan is executed.
     var risks: [String] = []
+    /// True if the plan changes this client's password, or takes a right that this client needs.
+    var locksOutClient = false
     var diagnostics = FileDiagnostics()
 
     var changes: [ResourceChange] { steps.map(\.change) }

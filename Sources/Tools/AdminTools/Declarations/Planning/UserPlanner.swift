@@ -51,9 +51,9 @@ extension UserPlanner {
         let password = user.login.flatMap { newPassword(of: user.name, $0, exists: hasPassword) }
         let deletesPassword = user.login == nil && hasPassword
         var lockouts = nodeLoginRisks(of: user.name)
-        if user.name == cluster.client.user, let own = cluster.client.password, own != password {
-            lockouts.append("this command logs in with the current password")
-        }
+        let replacesOwnPassword =
+            user.name == cluster.client.user && ![nil, password].contains(cluster.client.password)
+        if replacesOwnPassword { lockouts.append("this command logs in with the current password") }
         // An old password must not receive the rights that the plan grants, so it ends first if it can.
         let timing: ResourcePlan.Timing = lockouts.isEmpty ? .first : .last
 
@@ -69,6 +69,7 @@ extension UserPlanner {
         deleteCredentials(obsolete, of: user.name, timing: timing)
         if let password {
             var risks = hasPassword ? lockouts : []
+            if replacesOwnPassword { plan.locksOutClient = true }
             let isCurrent = user.name == cluster.client.user && password == cluster.client.password
             if !isCurrent, cluster.isSuperUser(StrimziNames.principal(of: user.name)) {
                 risks.append("the user is in super.users, so its login has every right")
@@ -326,7 +327,9 @@ extension UserPlanner {
                 "The users without an ACL lose their access to \(ResourceChange.text(of: resource)), "
                     + "because allow.everyone.if.no.acl.found no longer applies to it.", at: nil)
         }
-        let lockouts = effects.clientLockouts(managing: topics) + effects.nodeLockouts
+        let clientLockouts = effects.clientLockouts(managing: topics)
+        if !clientLockouts.isEmpty { plan.locksOutClient = true }
+        let lockouts = clientLockouts + effects.nodeLockouts
         guard !lockouts.isEmpty else { return }
         plan.risks += lockouts
         for index in plan.steps.indices where plan.steps[index].change.acl?.kind == .cluster {
