@@ -35,7 +35,7 @@ final class NodeStorage {
     /// previous run. The node needs that free space to open the partition logs.
     private static func reserveSpace(
         in directory: LogDirectoryHandle, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
-        _ log: Log, tailBytes: Int
+        _ log: Log, tailLimits: TailBudget.Limits
     ) throws(FileError) {
         let path = directory.path
         let volume = try fileSystem.volume(of: path)
@@ -47,7 +47,7 @@ final class NodeStorage {
                 return true
             }
         }
-        let reserve = try DiskReserve(in: path, tailBytesMax: tailBytes, on: fileSystem) {
+        let reserve = try DiskReserve(in: path, tailLimits: tailLimits, on: fileSystem) {
             for handle in neighbours where handle.markFull() {
                 log.error(
                     "diskFull",
@@ -82,13 +82,14 @@ final class NodeStorage {
         }
         let handles = checked.directories.map(\.handle)
         let hasJournals = configuration.settings.int("log.journal.bytes") > 0
-        let tailBytes = memory.tailBytes(directoryCount: configuration.logDirectories.count)
+        let tailLimits = memory.tailLimits(directoryCount: configuration.logDirectories.count)
         for handle in handles {
             let hasTails =
                 hasJournals && checked.replicaDirectories.contains { $0.handle === handle }
             do throws(FileError) {
                 try reserveSpace(
-                    in: handle, handles, world.fileSystem, log, tailBytes: hasTails ? tailBytes : 0)
+                    in: handle, handles, world.fileSystem, log,
+                    tailLimits: hasTails ? tailLimits : .none)
             } catch  where handle === metadataDirectory.handle {
                 throw StartError(LogDirectory.errorMessage(for: .file(error), at: handle.path))
             } catch {

@@ -55,9 +55,9 @@ extension PartitionInvariants {
 }
 
 extension InvariantChecker {
-    /// The memory limits for record batches that have not been written to segment files yet. `bytesMax` is the limit
-    /// for a whole node. The limit for one log directory is at most the disk size divided by `diskDivisor`.
-    private static let tailBudget = (bytesMax: 64 << 20, diskDivisor: 64)
+    /// The upper bounds of the `TailBudget`. `bytesMax` is the bound for a whole node. The bound for one log directory
+    /// is at most the disk size divided by `diskDivisor`.
+    private static let tailBudget = (bytesMax: 256 << 20, diskDivisor: 16)
     /// The fixed overhead in bytes for each log that has a tail. Both this overhead and the size of the batches count
     /// toward the memory limit `tailBudget`.
     private static let tailBlockSize = 4_096

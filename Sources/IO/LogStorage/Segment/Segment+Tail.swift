@@ -13,9 +13,13 @@ final class BufferedTail {
         self.tail = tail
         self.writer = writer
         requestedEnd = tail.start
+        writer.budget.addTail()
     }
 
-    deinit { writer.budget.release(tail.cost) }
+    deinit {
+        writer.budget.release(tail.cost)
+        writer.budget.removeTail()
+    }
 
     var snapshot: SegmentSnapshot { SegmentSnapshot(tail, writer) }
 }

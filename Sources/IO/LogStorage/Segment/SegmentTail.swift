@@ -13,7 +13,7 @@ struct SegmentTail: Sendable {
     /// of the batches is not included.
     private static let pieceOverhead = 80
     /// The extra disk space that writing the tail may need, because a file grows by whole blocks.
-    private static let blockSize = 4_096
+    static let blockSize = 4_096
 
     /// The byte position in the segment at which the tail starts. All earlier bytes are already in the segment's file.
     private(set) var start: Int
@@ -26,8 +26,8 @@ struct SegmentTail: Sendable {
 
     var isEmpty: Bool { start == end }
 
-    /// The number of bytes that the tail uses up in the log directory's memory budget (`TailBudget`). The value is the
-    /// size of the batches plus a bookkeeping overhead and one disk block.
+    /// The number of bytes that the tail uses up in the `TailBudget`. The value is the size of the batches plus a
+    /// bookkeeping overhead and one disk block.
     var cost: Int {
         isEmpty ? 0 : Self.blockSize + end - start + pieces.count * Self.pieceOverhead
     }

@@ -165,6 +165,7 @@ package final class LogDirectoryHandle: Sendable {
     /// full and has enough space again, this method removes that mark and returns true. Blocks on disk I/O.
     func applyMeasurement(_ usage: FileSystemUsage) throws(FileError) -> Bool {
         low.store(usage.pressure >= .low, ordering: .relaxed)
+        if !isLowOnSpace { try reserve?.tails.growDiskSpace() }
         guard isFull, hasSpaceForAppends(usage) else { return false }
         // The directory stays marked as full until the logs have written their tails, because the tails need the free
         // space before any new append does.

@@ -46,8 +46,8 @@ public final class DiskReserve: Sendable {
     /// clamped to the range from `sizeMin` to `sizeMax`.
     static let diskSizeDivisor: Int64 = 16
     static let stepCount: Int64 = 16
-    /// The total size of a log directory's tails is limited to the disk size divided by this value.
-    static let diskToTailsRatio: Int64 = 64
+    /// The disk size divided by these values limits the initial size and the maximum size of the `TailBudget`.
+    static let diskToTailsRatios: (initial: Int64, maximum: Int64) = (64, 16)
 
     /// The full size of the disk reserve in bytes. Releasing reserved space does not change this value.
     public let size: Int64
@@ -69,10 +69,9 @@ public final class DiskReserve: Sendable {
     /// full. The initializer computes the size of the reserve, but does not allocate the space yet. It reuses the file
     /// of the previous broker process, if that file exists.
     ///
-    /// - Parameter tailBytesMax: The limit on the total size of the directory's tails, in bytes. A second file reserves
-    ///   the disk space for writing the tails.
+    /// - Parameter tailLimits: The limits of the `TailBudget`, which a small disk lowers further.
     public init(
-        in directory: String, tailBytesMax: Int = 0, on fileSystem: any FileSystem,
+        in directory: String, tailLimits: TailBudget.Limits = .none, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
     ) throws(FileError) {
         path = Self.path(in: directory)
@@ -81,9 +80,12 @@ public final class DiskReserve: Sendable {
         reservesInodes = try fileSystem.inodeCounts(at: directory) != nil
         let known = try Self.size(in: directory, on: fileSystem) ?? 0
         let diskBytes = try fileSystem.totalBytes(at: directory)
+        var limits = tailLimits
+        limits.initial = min(limits.initial, Int(diskBytes / Self.diskToTailsRatios.initial))
+        limits.disk = min(limits.disk, Int(diskBytes / Self.diskToTailsRatios.maximum))
         tails = try TailBudget(
-            limit: min(tailBytesMax, Int(diskBytes / Self.diskToTailsRatio)),
-            reservedIn: Self.path(in: directory) + "_tails", on: fileSystem, releasing: releasing)
+            limits, reservedIn: Self.path(in: directory) + "_tails", on: fileSystem,
+            releasing: releasing)
         let share = diskBytes / Self.diskSizeDivisor
         let step = min(max(share, known, Self.sizeMin), Self.sizeMax) / Self.stepCount
         size = step * Self.stepCount

@@ -1,3 +1,5 @@
+public import LogStorage
+
 /// The division of the broker process's memory limit into budgets (docs/design/requests.md).
 ///
 /// Each budget has a default size, which applies if the process has no memory limit. With a limit, the budget is a
@@ -123,10 +125,12 @@ public struct MemoryPlan: Sendable {
         min(share(32) / max(directoryCount, 1), 16 << 20)
     }
 
-    /// Returns the memory budget in bytes for the batches that the logs of one log directory have not yet written to
-    /// their segment files.
-    public func tailBytes(directoryCount: Int) -> Int {
-        share(16, atMost: 64 << 20) / max(directoryCount, 1)
+    /// Returns the limits of the `TailBudget` of one log directory.
+    public func tailLimits(directoryCount: Int) -> TailBudget.Limits {
+        let count = max(directoryCount, 1)
+        return TailBudget.Limits(
+            initial: share(16, atMost: 64 << 20) / count,
+            memory: share(16, atMost: 256 << 20) / count)
     }
 
     /// The budget for the offset maps of the log cleaner.

@@ -65,7 +65,7 @@ public struct ClusterSpec: Sendable {
     /// Returns the disk size (`diskBytes`) for a simulation seed, or nil for the default size.
     ///
     /// A broker derives the memory budget for its tails from the disk size. To test very small budgets, two of every
-    /// seven seeds get a disk of only 1 or 3 MiB. The budget is then 16 or 48 KiB for each log directory.
+    /// seven seeds get a disk of only 1 or 3 MiB. The budget of each log directory then starts at 16 or 48 KiB.
     static func diskBytes(for seed: UInt64) -> Int64? { [2: 1 << 20, 4: 3 << 20][seed % 7] }
 
     var controllers: [Member] { members.filter(\.role.isController) }

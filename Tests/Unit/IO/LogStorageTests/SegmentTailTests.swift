@@ -17,7 +17,9 @@ struct SegmentTailTests {
         var test = try TestLog()
         try test.append([0])
         try test.checkpoint()
-        let budget = try TailBudget(limit: limit, reservedIn: Self.reservePath, on: test.system) {}
+        let budget = try TailBudget(
+            .init(initial: limit, memory: limit), reservedIn: Self.reservePath, on: test.system
+        ) {}
         try budget.allocateDiskSpace()
         test.log.tailBudget = budget
         return (test, budget)
@@ -109,6 +111,28 @@ struct SegmentTailTests {
         try test.crashAndStart(keepEverything: true)
         try test.append([2])
         #expect(try test.readAll().count == 2 && test.log.health.isWhole)
+    }
+
+    @Test func `the budget grows with the number of tails, up to the memory and the disk limit`() {
+        let limits = TailBudget.Limits(initial: 64 << 20, memory: 256 << 20, disk: 1 << 30)
+        #expect(limits.budget(forTails: 0) == 64 << 20)
+        #expect(limits.budget(forTails: 8_192) == 192 << 20)
+        #expect(limits.budget(forTails: 32_768) == (256 + 128) << 20)
+        #expect(limits.budget(forTails: 1 << 20) == 1 << 30)
+    }
+
+    @Test func `the tails can use a larger budget only after its disk space is reserved`() throws {
+        let system = try TestLog().system
+        let limits = TailBudget.Limits(initial: 10_000, memory: 1 << 20)
+        let budget = try TailBudget(limits, reservedIn: Self.reservePath, on: system) {}
+        budget.addTail()
+        try budget.growDiskSpace()
+        #expect(!budget.reserve(1))
+        try budget.allocateDiskSpace()
+        #expect(budget.reserve(10_000) && !budget.reserve(1))
+        try budget.growDiskSpace()
+        #expect(system.contents(Self.reservePath)?.count == limits.budget(forTails: 1))
+        #expect(budget.reserve(TailBudget.Limits.growthPerTail) && !budget.reserve(1))
     }
 
     enum Cause: CaseIterable {

@@ -40,7 +40,9 @@ struct JournaledBroker {
             flusher: VirtualFlusher(loop, disk),
             background: VirtualFlusher(loop, disk),
             journal: Journal(in: "/data", flusher: journalFlusher, on: disk))
-        handle.reserve = try DiskReserve(in: "/data", tailBytesMax: 4 << 20, on: disk) {}
+        handle.reserve = try DiskReserve(
+            in: "/data", tailLimits: .init(initial: 4 << 20, memory: 4 << 20), on: disk
+        ) {}
         try handle.reserve?.tails.allocateDiskSpace()
         try handle.openJournal(node)
         shard = Shard(
