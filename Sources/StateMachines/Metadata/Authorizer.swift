@@ -110,9 +110,7 @@ public final class Authorizer: Sendable {
         // DELETE on the cluster resource always requires an explicit ACL, because this permission lets a principal
         // delete any topic, regardless of the topic's own ACLs.
         if kind == .cluster, operation == .delete { return false }
-        // Nodes need CLUSTER_ACTION for the cluster to work, so only an ACL for that operation ends its default allow.
-        guard operation == .clusterAction else { return matching.isEmpty }
-        return !matching.joined().contains { $0.operation == .clusterAction }
+        return matching.isEmpty
     }
 
     /// Returns whether the principal may perform the operation on at least one resource of the type, existing or not.

@@ -93,14 +93,15 @@ struct AuthorizerTests {
 
     @Test
     func
-        `allow.everyone.if.no.acl.found grants CLUSTER_ACTION unless an ACL restricts that operation`()
+        `allow.everyone.if.no.acl.found grants CLUSTER_ACTION only while the cluster has no ACL`()
     {
         func may(_ operation: AclOperation, _ rules: AclBinding...) -> Bool {
             authorizer(rules, isOpen: true).allows(
                 AclBinding.anonymous, from: here, to: operation, .cluster, "kafka-cluster")
         }
         let administrator = AclBinding(.allow, ann, .all, on: .cluster, "kafka-cluster")
-        #expect(may(.clusterAction, administrator) && !may(.alter, administrator))
+        #expect(may(.clusterAction))
+        #expect(!may(.clusterAction, administrator) && !may(.alter, administrator))
         #expect(
             !may(
                 .clusterAction,

@@ -243,17 +243,12 @@ struct UserPlannerTests {
         #expect(try plan([user("a")]).risks.count == 1)
     }
 
-    @Test
-    mutating func
-        `the first ACL on an open cluster locks out the nodes only where the broker says so`()
-        throws
-    {
+    @Test mutating func `the first ACL on an open cluster can lock out the nodes`() throws {
         cluster.security = .init(superUsers: ["User:deployer"], allowsEveryone: true)
         let describe = [user("a", [onCluster(.allow, "User:a", .describe)])]
+        #expect(try plan(describe).risks.joined().contains("loses ClusterAction"))
+        cluster.security.allowsEveryone = false
         #expect(try !plan(describe).needsConsent)
-        #expect(try plan([user("a", [onCluster(.allow, "User:a", .clusterAction)])]).needsConsent)
-        cluster.security.allowsEveryone = nil
-        #expect(try plan(describe).needsConsent)
     }
 
     @Test

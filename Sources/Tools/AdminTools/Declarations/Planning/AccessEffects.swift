@@ -49,14 +49,9 @@ struct AccessEffects {
         -> [AclBinding.ResourcePattern]
     {
         Set(acls.map(\.resource)).sorted().filter { resource in
-            // Only CLUSTER_ACTION has a default that differs from the default of the other operations.
-            let operations: [AclOperation] =
-                resource.kind == .cluster ? [.describe, .clusterAction] : [.describe]
             let name = Self.exampleName(of: resource)
-            return operations.contains {
-                open.allowsByDefault($0, resource.kind, name)
-                    && !closed.allowsByDefault($0, resource.kind, name)
-            }
+            return open.allowsByDefault(.describe, resource.kind, name)
+                && !closed.allowsByDefault(.describe, resource.kind, name)
         }
     }
 
@@ -88,16 +83,9 @@ struct AccessEffects {
     var nodeLockouts: [String] {
         let named = Set(acls.filter { $0.kind == .cluster }.map(\.principal))
             .subtracting([AclBinding.wildcardPrincipal])
-        var locked = (named.sorted() + [Self.unnamed]).filter {
+        let locked = (named.sorted() + [Self.unnamed]).filter {
             cluster.mayBeNode($0)
                 && loses($0, .clusterAction, on: Self.clusterResource, from: exampleHosts(for: $0))
-        }
-        // In Apache Kafka, which hides the setting, the first ACL on the cluster also ends the default for
-        // CLUSTER_ACTION (docs/differences-from-kafka.md).
-        if cluster.security.allowsEveryone == nil, !locked.contains(Self.unnamed),
-            closedResources.contains(Self.clusterResource)
-        {
-            locked.append(Self.unnamed)
         }
         return locked.map {
             "the nodes may log in as \($0 == Self.unnamed ? "a user without ACLs" : $0.text), which "
