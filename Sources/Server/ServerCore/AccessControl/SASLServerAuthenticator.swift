@@ -18,6 +18,8 @@ public struct SASLServerAuthenticator: Sendable {
         case awaitingHandshake
         case authenticating(Attempt)
         case authenticated
+        /// The client has started a re-authentication with another mechanism. Its next frame closes the connection.
+        case mechanismChanged(cause: String)
     }
 
     private struct Attempt: Sendable {
@@ -25,8 +27,6 @@ public struct SASLServerAuthenticator: Sendable {
         var exchange: SASLServerExchange
         /// Whether tokens arrive in SaslAuthenticate requests rather than as raw frames.
         let isFramed: Bool
-        /// The error message if the authentication attempt must fail regardless of the client's SASL tokens.
-        let pendingError: String?
     }
 
     /// The kinds of request that matter to authentication: ApiVersions, SaslHandshake, SaslAuthenticate and all others.
@@ -79,7 +79,10 @@ public struct SASLServerAuthenticator: Sendable {
 
     /// Whether a re-authentication is in progress.
     public var isReauthenticating: Bool {
-        if case .authenticating = phase { identity != nil } else { false }
+        switch phase {
+        case .authenticating, .mechanismChanged: identity != nil
+        case .initial, .awaitingHandshake, .authenticated: false
+        }
     }
 
     /// The mechanism of the attempt in progress, or of the last successful one.
@@ -103,6 +106,7 @@ public struct SASLServerAuthenticator: Sendable {
                 "the client skipped the SASL handshake. Check its security.protocol")
         case (.authenticating, _):
             return .illegalState("the client sent a request during SASL authentication")
+        case (.mechanismChanged(let cause), _): return .illegalState(cause)
         }
     }
 
@@ -128,23 +132,22 @@ public struct SASLServerAuthenticator: Sendable {
         switch phase {
         case .initial, .awaitingHandshake: break
         case .authenticated where canReauthenticate(at: now): lastReauthentication = now
-        case .authenticated, .authenticating: return .illegalSaslState
+        case .authenticated, .authenticating, .mechanismChanged: return .illegalSaslState
         }
         guard let wanted = SASLMechanism(name: name), config.mechanisms.contains(wanted) else {
             return .unsupportedSaslMechanism
         }
-        var pendingError: String?
         if let mechanism, mechanism != wanted {
-            pendingError =
-                "SASL mechanism '\(name)' requested by client is not supported for "
-                + "re-authentication of mechanism '\(mechanism.name)'"
+            phase = .mechanismChanged(
+                cause: "the client has changed its mechanism from \(mechanism.name) to \(name)")
+            return .none
         }
         phase = .authenticating(
             Attempt(
                 mechanism: wanted,
                 exchange: SASLServerExchange(
                     wanted, passwords: config.passwords, tokens: config.tokens, nonce: nonce),
-                isFramed: isFramed, pendingError: pendingError))
+                isFramed: isFramed))
         return .none
     }
 
@@ -187,9 +190,6 @@ public struct SASLServerAuthenticator: Sendable {
             preconditionFailure("a SASL token requires a preceding handshake")
         }
         do throws(ServerAuthenticationError) {
-            if let pendingError = attempt.pendingError {
-                throw ServerAuthenticationError(clientMessage: pendingError, cause: pendingError)
-            }
             switch try evaluate(&attempt.exchange) {
             case .challenge(let serverMessage):
                 phase = .authenticating(attempt)

@@ -128,10 +128,10 @@ struct SASLServerAuthenticatorTests {
             "Cannot change principals during re-authentication from User.ann: User.bob"
         #expect(other.sendToken("\0bob\0b") == .rejected(clientMessage: changed, cause: changed))
         #expect(handshake("SCRAM-SHA-256", after: .seconds(12)) == .none)
-        guard case .rejected(let clientMessage, _) = sendToken("n,,n=ann,r=x") else {
-            Issue.record("the server must reject a different mechanism")
-            return
+        // As in Kafka, the next frame closes the connection without a response.
+        #expect(!login.awaitsToken && login.isReauthenticating)
+        for kind in [SASLServerAuthenticator.RequestKind.token, .handshake, .other] {
+            #expect(!isServed(kind, after: .seconds(12)))
         }
-        #expect(clientMessage.contains("not supported for re-authentication of mechanism 'PLAIN'"))
     }
 }
