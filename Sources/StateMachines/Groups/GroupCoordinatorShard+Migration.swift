@@ -38,7 +38,8 @@ extension GroupCoordinatorShard {
     /// Returns the records that downgrade `group` to a classic group once the members in `removed` are removed. Returns
     /// nil unless all remaining members use the classic protocol and a downgrade is allowed.
     func downgrade(
-        _ group: ConsumerGroup, without removed: Set<Identifier>, _ context: GroupEventContext
+        _ group: ConsumerGroup, without removed: Set<Identifier>, rebalances: Bool = true,
+        _ context: GroupEventContext
     ) -> [GroupRecord]? {
         guard context.settings.consumer.migration.allowsDowngrade, group.classicCount > 0,
             group.classicCount >= group.members.count - removed.count
@@ -46,9 +47,34 @@ extension GroupCoordinatorShard {
         let left = group.sortedMembers.filter { !removed.contains($0.id) }
         guard !left.isEmpty, left.allSatisfy({ $0.classic != nil }),
             left.count <= context.settings.maxSize,
-            let classic = ClassicGroup(group, left, image)
+            var classic = ClassicGroup(group, left, image)
         else { return nil }
+        // A classic group rebalances if its record names no leader.
+        if !rebalances { classic.leader = left.first?.id }
         return consumers.tombstones(of: group.id) + [classic.record(context)]
+    }
+
+    /// Returns the records that downgrade a group in which the classic `member` replaces a static member, and the
+    /// member's new state. Returns nil if another member uses the consumer protocol, or if no downgrade is allowed.
+    ///
+    /// The classic group starts without a rebalance if every member has its target assignment and no subscription has
+    /// changed.
+    func downgrade(
+        _ original: ConsumerGroupDraft, joining member: ConsumerMember, owned: PartitionSet,
+        _ context: GroupEventContext
+    ) -> (records: [GroupRecord], member: ConsumerMember)? {
+        var draft = original
+        let id = draft.group.id
+        let before = draft.group.members[member.id]
+        draft.add(ConsumerGroupRecordFactory.memberRecord(id, member))
+        let next = draft.group.reconcile(member, owned: owned, image)
+        draft.add(ConsumerGroupRecordFactory.currentAssignmentRecord(id, next))
+        let group = draft.group
+        let isSettled =
+            member.topics == before?.topics && before?.pattern == nil
+            && !consumers.isMarkedStale(id)
+            && group.members.values.allSatisfy { $0.state == .stable && $0.epoch == group.epoch }
+        return downgrade(group, without: [], rebalances: !isSettled, context).map { ($0, next) }
     }
 }
 

@@ -61,6 +61,13 @@ extension GroupCoordinatorShard {
         var member = draft.group.members[id] ?? ConsumerMember(id: id)
         member.update(request, subscription)
         let owned = PartitionSet(subscription, in: image)
+        if request.instanceID.flatMap({ group.staticMembers[$0] }) != nil,
+            let (records, next) = downgrade(draft, joining: member, owned: owned, context)
+        {
+            let reply = PendingGroupReply(ticket: ticket, reply: .joined(JoinReply(next)))
+            context.write(records, then: .downgraded(group: group.id, replying: reply))
+            return
+        }
         let next = updateAndReconcile(
             member, owned: owned, isReplaced: isReplaced, &draft, &context)
         renewSession(of: next, in: group.id, &context)
@@ -127,11 +134,6 @@ extension GroupCoordinatorShard {
             let member = try group.classicMember(identity)
             guard member.epoch == identity.generation else { return .illegalGeneration }
             renewSession(of: member, in: group.id, &context)
-            if let records = downgrade(group, without: [], context) {
-                // The last member that used the consumer protocol has rejoined with the classic protocol.
-                context.write(records, then: .downgraded(group: group.id))
-                return .rebalanceInProgress
-            }
             guard member.mustRejoin(in: group, image) else { return .none }
             startRebalanceTimeout(member, in: group.id, &context)
             return .rebalanceInProgress

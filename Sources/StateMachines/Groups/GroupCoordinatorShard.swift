@@ -120,7 +120,9 @@ public struct GroupCoordinatorShard: Sendable {
                 for pending in pendingReplies { context.reply(pending.ticket, pending.reply) }
             case .assignment(let group, let generation):
                 shard.classic[group]?.assignmentStored(generation: generation, &context)
-            case .downgraded(let group): shard.classic[group]?.loaded(&context)
+            case .downgraded(let group, let pending):
+                shard.classic[group]?.loaded(&context)
+                if let pending { context.reply(pending.ticket, pending.reply) }
             case .shareStates(let task): context.changeShareState(task)
             }
         }
@@ -139,7 +141,9 @@ public struct GroupCoordinatorShard: Sendable {
             case .assignment(let group, let generation):
                 shard.classic[group]?.assignmentFailed(
                     generation: generation, error, &context)
-            case .downgraded(let group): shard.classic[group]?.loaded(&context)
+            case .downgraded(let group, let pending):
+                shard.classic[group]?.loaded(&context)
+                if let pending { context.reply(pending.ticket, .error(error)) }
             case .shareStates(let task): shard.abandonShareStateTask(task, error, &context)
             case .retainedOffsets: shard.scheduleRetryOfRetainedOffsets(&context)
             }

@@ -43,8 +43,9 @@ public enum GroupWriteCompletion: Equatable, Sendable {
     case replies([PendingGroupReply])
     /// Sends the SyncGroup responses of a classic group, now that the leader's assignment is stored.
     case assignment(group: Identifier, generation: Int32)
-    /// Starts the sessions of a consumer group that was downgraded to a classic group, and triggers a rebalance.
-    case downgraded(group: Identifier)
+    /// Starts the sessions of a consumer group that was downgraded to a classic group, and its rebalance if it needs
+    /// one. Sends the response to the JoinGroup request that has caused the downgrade, if there is one.
+    case downgraded(group: Identifier, replying: PendingGroupReply? = nil)
     /// Asks the share coordinators to initialize or delete share state, now that the intended change is in the log.
     case shareStates(ShareStateTask)
     /// Marks a write that saves the committed offsets of a deleted topic, or restores these offsets after the topic is

@@ -170,6 +170,41 @@ struct MixedGroupTests {
         _ = fixture.failOver()
     }
 
+    @Test func `a classic member that replaces the last KIP-848 consumer downgrades the group`()
+        throws
+    {
+        let fixture = try fixture()
+        var old = classicGroup(fixture, 2)
+        var new = FakeConsumer(id: "new", instance: "i")
+        for _ in 0..<3 {
+            fixture.sendHeartbeat(&new)
+            for index in old.indices { fixture.sendHeartbeat(&old[index]) }
+        }
+        var replacement = FakeClassicConsumer(instance: "i")
+        fixture.join(&replacement)
+        #expect(replacement.error == .none && replacement.count == 2)
+        #expect(fixture.shard.describeConsumer("g") == nil)
+        #expect(fixture.shard.describeClassic("g")?.state == "Stable")
+        #expect(
+            old.map { fixture.heartbeat("g", $0.id, $0.generation) } == [
+                .some(.none), .some(.none),
+            ])
+        _ = fixture.failOver()
+    }
+
+    @Test func `a downgrade by a static member rebalances a group that is still reconciling`()
+        throws
+    {
+        let fixture = try fixture()
+        _ = classicGroup(fixture, 2)
+        var new = FakeConsumer(id: "new", instance: "i")
+        fixture.sendHeartbeat(&new)
+        var replacement = FakeClassicConsumer(instance: "i")
+        fixture.join(&replacement)
+        #expect(replacement.error == .rebalanceInProgress)
+        #expect(fixture.shard.describeClassic("g")?.state == "PreparingRebalance")
+    }
+
     @Test func `a classic member can join a consumer group after MEMBER_ID_REQUIRED (KIP-394)`()
         throws
     {
