@@ -114,12 +114,10 @@ extension GroupCoordinator {
         }
     }
 
-    /// Returns the topic names that a pattern can match. Internal topics are excluded, as in client-side matching.
+    /// Returns the topic names that a pattern can match. As in Kafka, they include the internal topics.
     private static func names(in image: MetadataImage) -> [String] {
         var names: [String] = []
-        image.topics.forEach { _, topic in
-            if !InternalTopics.contains(topic.name) { names.append(topic.name.text) }
-        }
+        image.topics.forEach { _, topic in names.append(topic.name.text) }
         return names.sorted()
     }
 }

@@ -203,6 +203,16 @@ class ConsumerProtocol(GroupCase):
         self.assertIn("regular expression is not valid", errors[0])
         wrong.close()
 
+    def test_regex_subscription_can_match_an_internal_topic(self):
+        consumer = self.consumer("internal", "^__consumer_off.*")
+        self.addCleanup(consumer.close)
+
+        def topics():
+            consumer.poll(0.1)
+            return {partition.topic for partition in consumer.assignment()}
+
+        self.until(lambda: topics() == {"__consumer_offsets"}, "the internal topic is assigned")
+
     # Groups with members of both protocols
 
     def test_group_migrates_online_from_classic_to_consumer_protocol_and_back(self):
