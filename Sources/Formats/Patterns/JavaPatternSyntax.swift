@@ -5,7 +5,7 @@ enum JavaPatternSyntax {
     private typealias Scalars = Substring.UnicodeScalarView
 
     /// The ASCII-only classes that Java writes as `\p{Alpha}`.
-    private static let posixClasses: Set<String> = [
+    static let posixClasses: Set<String> = [
         "Lower", "Upper", "ASCII", "Alpha", "Digit", "Alnum", "Punct", "Graph", "Print", "Blank",
         "Cntrl", "XDigit", "Space",
     ]

@@ -87,7 +87,7 @@ public struct ClientMetricsSubscription: Sendable {
             throw illegal("Use selector=regex with one of these selectors: \(names).")
         }
         do throws(PatternError) {
-            return (selector, try CapturingPattern(parts[1]))
+            return (selector, try PortablePattern.compile(parts[1]))
         } catch {
             throw illegal(error.description)
         }
