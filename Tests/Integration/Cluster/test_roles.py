@@ -3,7 +3,11 @@
 import glob
 import json
 import os
+import pathlib
 import re
+import shutil
+import struct
+import tempfile
 import unittest
 
 from confluent_kafka.admin import AdminClient
@@ -294,6 +298,23 @@ class Tools(unittest.TestCase):
             r"firstSequence: \d+ lastSequence: 99 lastOffset: 99 offsetDelta: \d+ "
             r"timestamp: \d+",
         )
+        self.assert_dump_log_verifies_indexes(os.path.join(place, zero))
+
+    def assert_dump_log_verifies_indexes(self, segment):
+        copy = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), os.path.basename(segment))
+        shutil.copy(f"{segment}.log", f"{copy}.log")
+
+        def verify(suffix, entries, flag="--verify-index-only"):
+            pathlib.Path(copy + suffix).write_bytes(entries)
+            return run("dump-log", "--files", copy + suffix, flag, check=False).stderr
+
+        offsets, times = (pathlib.Path(segment + suffix).read_bytes() for suffix in (".index", ".timeindex"))
+        self.assertEqual((verify(".index", offsets), verify(".timeindex", times)), ("", ""))
+        self.assertIn("Mismatches in", verify(".index", struct.pack(">ii", 98, 0)))
+        self.assertIn("Index timestamp: 7, log timestamp: 100", verify(".timeindex", struct.pack(">qi", 7, 99)))
+        self.assertIn("Previously indexed timestamp: 100", verify(".timeindex", times + times[-12:]))
+        self.assertIn("Indexed offset: 100, found log offset: -1", verify(".timeindex", struct.pack(">qi", 7, 100)))
+        self.assertIn("is corrupt", verify(".timeindex", struct.pack(">qiqi", 9, 1, 7, 2), "--index-sanity-check"))
 
     def test_dump_log_reads_the_metadata_log_and_its_snapshots(self):
         self.cluster.create_topic("in-the-log")

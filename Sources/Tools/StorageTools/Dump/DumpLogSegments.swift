@@ -32,7 +32,6 @@ package enum DumpLogSegments: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let options = try LogDump.Options(arguments)
         var problems: [String] = []
-        var code = ExitCode.success
         for path in try arguments.required("files").split(separator: ",").map(String.init) {
             host.output.line("Dumping \(path)")
             let file = try open(path, host)
@@ -53,14 +52,13 @@ package enum DumpLogSegments: Tool {
                     try TransactionStateDump.producers(file, output: host.output)
                 default:
                     host.output.error("Ignoring unknown file \(path)")
-                    code = ExitCode.failure
                 }
             } catch {
                 throw .failed("\(path): \(error.reason)")
             }
         }
         for problem in problems { host.output.error(problem) }
-        return code
+        return ExitCode.success
     }
 
     /// Returns a warning if `path` is a segment of a node that has not stopped cleanly. Such a segment may lack the

@@ -5,7 +5,7 @@ internal import Ports
 internal import Records
 internal import ToolKit
 
-/// A printer for an `.index` or `.timeindex` file. It verifies `.index` entries against the log segment.
+/// A printer for an `.index` or `.timeindex` file. It verifies the entries against the log segment.
 struct IndexDump {
     private let file: any File
     private let path: String
@@ -37,41 +37,102 @@ struct IndexDump {
             host.output.line("\(path) is empty.")
             return
         }
-        if options.isSanityCheck {
-            host.output.line("\(path) passed sanity check.")
-            return
-        }
         let bytes = try file.read(at: 0, count: Int(size))
-        let name = path.split(separator: "/").last ?? ""
-        let base = Int64(name.split(separator: ".").first ?? "") ?? 0
+        if options.isSanityCheck { return try checkSanity(bytes) }
         let log = openLog()
         defer { log?.close() }
-        var mismatches: [String] = []
-        var at = 0
-        while at < bytes.count {
-            // A preallocated index file ends in zeros.
-            if at > 0, isZero(bytes, at) { break }
-            if isTimeIndex {
-                let time: Int64 = bytes.integer(at: at)
-                let offset = base + Int64(bytes.integer(at: at + 8, as: Int32.self))
-                if !options.isVerifyOnly {
-                    host.output.line("timestamp: \(time) offset: \(offset)")
-                }
-            } else {
-                let offset = base + Int64(bytes.integer(at: at, as: Int32.self))
-                let position: Int32 = bytes.integer(at: at + 4)
-                if !options.isVerifyOnly {
-                    host.output.line("offset: \(offset) position: \(position)")
-                }
-                if let log, let found = try mismatch(offset, position, in: log) {
-                    mismatches.append(found)
-                }
+        // A preallocated index file ends in zeros.
+        let starts = stride(from: 0, to: bytes.count, by: entrySize).prefix {
+            $0 == 0 || !isZero(bytes, $0)
+        }
+        if isTimeIndex {
+            try dumpTimeIndex(bytes, starts, log)
+        } else {
+            try dumpOffsetIndex(bytes, starts, log)
+        }
+    }
+
+    private var baseOffset: Int64 {
+        let name = path.split(separator: "/").last ?? ""
+        return Int64(name.split(separator: ".").first ?? "") ?? 0
+    }
+
+    /// Compares the last entry with the first entry and the base offset, as a broker does when it loads a segment.
+    private func checkSanity(_ bytes: SharedBytes) throws(FileError) {
+        let starts = stride(from: 0, to: bytes.count, by: entrySize)
+        if let last = starts.reversed().first(where: { !isZero(bytes, $0) }) {
+            let delta: Int32 = bytes.integer(at: isTimeIndex ? last + 8 : last)
+            let isOrdered =
+                !isTimeIndex
+                || bytes.integer(at: last, as: Int64.self) >= bytes.integer(at: 0, as: Int64.self)
+            guard delta >= 0, isOrdered else {
+                throw FileError(
+                    .failed, operation: "read", path: path,
+                    reason: "the index is corrupt, because its last entry precedes its start")
             }
-            at += entrySize
         }
-        if !mismatches.isEmpty {
-            problems += ["Mismatches in :\(DumpLogSegments.absolute(path))"] + mismatches.reversed()
+        host.output.line("\(path) passed sanity check.")
+    }
+
+    private mutating func dumpOffsetIndex(
+        _ bytes: SharedBytes, _ starts: [Int], _ log: (any File)?
+    ) throws(FileError) {
+        let base = baseOffset
+        var mismatches: [String] = []
+        for at in starts {
+            let offset = base &+ Int64(bytes.integer(at: at, as: Int32.self))
+            let position: Int32 = bytes.integer(at: at + 4)
+            if !options.isVerifyOnly { host.output.line("offset: \(offset) position: \(position)") }
+            guard let log else { continue }
+            let found = try header(at: Int64(position), in: log)?.lastOffset.rawValue
+            guard found != offset else { continue }
+            let text = found.map { String($0) } ?? "none, no batch at \(position)"
+            mismatches.append("  Index offset: \(offset), log offset: \(text)")
         }
+        report("Mismatches in", mismatches.reversed())
+    }
+
+    private mutating func dumpTimeIndex(
+        _ bytes: SharedBytes, _ starts: [Int], _ log: (any File)?
+    ) throws(FileError) {
+        let base = baseOffset
+        var (mismatches, unordered, missing) = ([String](), [String](), [String]())
+        var previous: (time: Int64, offset: Int64) = (-1, -1)
+        // The search continues at the batch of the previous entry, so that it reads each header once.
+        var position: Int64 = 0
+        for at in starts {
+            let time: Int64 = bytes.integer(at: at)
+            let offset = base &+ Int64(bytes.integer(at: at + 8, as: Int32.self))
+            if !options.isVerifyOnly { host.output.line("timestamp: \(time) offset: \(offset)") }
+            defer { previous = (time, offset) }
+            guard let log else { continue }
+            if offset < previous.offset { position = 0 }
+            var batch = try header(at: position, in: log)
+            while let earlier = batch, earlier.lastOffset.rawValue < offset {
+                position += Int64(earlier.sizeInBytes)
+                batch = try header(at: position, in: log)
+            }
+            guard let batch, batch.lastOffset.rawValue == offset else {
+                let found = batch?.lastOffset.rawValue ?? -1
+                missing.append("Indexed offset: \(offset), found log offset: \(found)")
+                continue
+            }
+            let entry = "  Index timestamp: \(time)"
+            if batch.maxTimestamp.rawValue != time {
+                mismatches.append("\(entry), log timestamp: \(batch.maxTimestamp.rawValue)")
+            }
+            if previous.time >= time {
+                unordered.append("\(entry), Previously indexed timestamp: \(previous.time)")
+            }
+        }
+        report("Found timestamp mismatch in", mismatches)
+        report("Found out of order timestamp in", unordered)
+        report("The following indexed offsets are not found in", missing)
+    }
+
+    private mutating func report(_ heading: String, _ lines: [String]) {
+        guard !lines.isEmpty else { return }
+        problems += ["\(heading) :\(DumpLogSegments.absolute(path))"] + lines
     }
 
     private func isZero(_ bytes: SharedBytes, _ at: Int) -> Bool {
@@ -83,20 +144,13 @@ struct IndexDump {
         do { return try host.fileSystem.open(path[..<dot] + ".log", .read) } catch { return nil }
     }
 
-    /// Checks that the entry's offset lies within the batch at the entry's position. Returns a description of the
-    /// mismatch, or nil if the entry is valid.
-    private func mismatch(
-        _ offset: Int64, _ position: Int32, in log: any File
-    ) throws(FileError) -> String? {
-        let probe = try log.read(at: Int64(position), count: RecordBatchHeader.size)
-        do {
-            let header = try RecordBatchHeader(probe)
-            let range = header.baseOffset.rawValue...header.lastOffset.rawValue
-            if range.contains(offset) { return nil }
-            return "  Index offset: \(offset), log offset: \(header.lastOffset.rawValue)"
-        } catch {
-            return "  Index offset: \(offset), log offset: none, no batch at \(position)"
-        }
+    /// Returns the header of the batch at `position`, or nil if no batch starts there.
+    private func header(at position: Int64, in log: any File) throws(FileError)
+        -> RecordBatchHeader?
+    {
+        guard position >= 0 else { return nil }
+        let probe = try log.read(at: position, count: RecordBatchHeader.size)
+        do { return try RecordBatchHeader(probe) } catch { return nil }
     }
 }
 

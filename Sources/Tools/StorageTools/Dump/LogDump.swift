@@ -199,7 +199,7 @@ struct LogDump {
         case .metadata:
             key = record.key.map(Self.text)
             value = record.value.map(Self.metadata)
-        case .remoteLogMetadata: (key, value) = (nil, record.value.map(Self.remoteLogMetadata))
+        case .remoteLogMetadata: (key, value) = (nil, record.value.map(RemoteLogMetadataText.text))
         case .coordinator(let log):
             (key, value) = Self.coordinator(log, record)
         }
@@ -245,27 +245,6 @@ struct LogDump {
             return json.text
         } catch {
             return "not a metadata record: \(error)"
-        }
-    }
-
-    private static func remoteLogMetadata(_ value: SharedBytes) -> String {
-        let types: [any RecordMessage.Type] = [
-            RemoteLogSegmentMetadataRecord.self, RemoteLogSegmentMetadataUpdateRecord.self,
-            RemotePartitionDeleteMetadataRecord.self, RemoteLogSegmentMetadataSnapshotRecord.self,
-        ]
-        do {
-            // The frame header holds the frame version, the record type and the record version.
-            var reader = ByteReader(value)
-            _ = try reader.unsignedVarint()
-            let type = Int(try reader.unsignedVarint())
-            let version = Int16(clamping: try reader.unsignedVarint())
-            guard type < types.count else { return "unknown record type \(type)" }
-            var json = JSONWriter()
-            try types[type].init(from: &reader, version: version)
-                .writeJSON(to: &json, version: version)
-            return "{\"type\":\"\(types[type])\",\"version\":\(version),\"data\":\(json.text)}"
-        } catch {
-            return "not a remote log metadata record: \(error)"
         }
     }
 
