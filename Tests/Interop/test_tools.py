@@ -99,11 +99,16 @@ topics --create --topic 'bad name'
 topics --describe --topic missing
 topics --delete --topic missing
 configs --describe --topic missing
+configs --describe --broker 9
 topics --alter --topic a-records --partitions 1
 configs --alter --topic a-records --add-config retention.ms=soon
 consumer-groups --describe --group missing
 consumer-groups --delete --group missing
+consumer-groups --validate-regex (
 share-groups --describe --group missing
+share-groups --delete --group missing
+streams-groups --describe --group missing
+streams-groups --delete --group missing
 get-offsets --topic missing
 transactions describe --transactional-id missing
 leader-election --election-type preferred --topic missing --partition 0
@@ -114,15 +119,14 @@ features upgrade --feature no.such.feature=1
 UNORDERED = re.compile(
     r"topics --describe|groups --list|--reset-offsets|acls |configs --describe --entity-type|log-dirs|--deep-iteration"
 )
-# For these failures, Martlet's exit status is 1 and Kafka's is 0. See docs/differences-from-kafka.md.
-STRICTER_STATUS = re.compile(r"configs --describe --topic missing|groups --(describe|delete) --group missing")
 # These failures are worded differently. The output of both tools must contain the given text.
 OWN_WORDING = {
     "topics --create --topic new --config no.such.config=1": "Unknown topic config name: no.such.config",
     "configs --alter --topic a-records --add-config retention.ms=soon": "Invalid value soon for configuration",
-    "configs --describe --topic missing": "The topic 'missing' doesn't exist and doesn't have dynamic config.",
     "consumer-groups --describe --group missing": "missing",
     "share-groups --describe --group missing": "missing",
+    "streams-groups --describe --group missing": "missing",
+    "consumer-groups --validate-regex (": "is invalid",
     "transactions describe --transactional-id missing": "Failed to describe transaction state of transactional-id",
     "leader-election --election-type preferred --topic missing --partition 0": "(PREFERRED) for partition: missing-0",
 }
@@ -210,7 +214,7 @@ class SideBySide(InteropTest):
         def normalized(done):
             streams = [without_java_details(done.stdout), without_java_details(done.stderr)]
             output, errors = map(in_order, streams) if UNORDERED.search(command) else streams
-            status = 1 if done is kafka and STRICTER_STATUS.search(command) else done.returncode
+            status = done.returncode
             if command in OWN_WORDING and OWN_WORDING[command] in done.stdout + done.stderr:
                 return [f"exit status {status}"]
             return [f"exit status {status}", *output, "standard error:", *errors]

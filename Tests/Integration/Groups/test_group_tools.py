@@ -77,13 +77,13 @@ class GroupTools(GroupCase):
         member = self.librdkafka(topic, topic, **{"group.instance.id": "one"})
         self.read([member], 2 * COUNT)
         member.commit(asynchronous=False)
-        for action in (
-            ["--reset-offsets", "--topic", topic, "--to-earliest", "--execute"],
-            ["--delete-offsets", "--topic", topic],
-            ["--delete"],
+        # Like Kafka's tool, the tool prints these errors and exits with 0.
+        for action, error in (
+            (["--reset-offsets", "--topic", topic, "--to-earliest", "--execute"], "can only be reset if"),
+            (["--delete-offsets", "--topic", topic], "Error: Encountered some partition-level error"),
+            (["--delete"], "could not be deleted"),
         ):
-            done = self.tool("--group", topic, *action, check=False)
-            self.assertNotEqual(done.returncode, 0, action)
+            self.assertIn(error, self.tool("--group", topic, *action).stdout)
         self.assertEqual(self.offsets(topic, topic), [COUNT, COUNT])
         # A static member stays in the group after its consumer closes. An operator removes it by instance id.
         member.close()
@@ -93,7 +93,7 @@ class GroupTools(GroupCase):
         self.tool("--delete-offsets", "--group", topic, "--topic", f"{topic}:0")
         self.assertEqual(self.offsets(topic, topic), [-1, COUNT])
         # A comma is part of the group id, not a separator.
-        self.assertEqual(self.tool("--delete", "--group", f"{topic},{topic}", check=False).returncode, 1)
+        self.assertIn("could not be deleted", self.tool("--delete", "--group", f"{topic},{topic}").stdout)
         self.assertIn(topic, self.tool("--list").stdout.split())
         self.tool("--delete", "--group", topic)
         self.assertNotIn(topic, self.tool("--list").stdout.split())
@@ -136,7 +136,7 @@ class GroupTools(GroupCase):
                 done = self.tool(
                     "--reset-offsets", "--group", topic, "--from-file", file.name, "--execute", check=False
                 )
-            self.assertNotEqual(done.returncode, 0, text)
+            self.assertEqual(done.returncode, 1 if text else 0, text)
             self.assertIn(output, done.stdout + done.stderr)
             self.assertEqual(self.offsets(topic, topic), [4, 4])
 
@@ -145,6 +145,4 @@ class GroupTools(GroupCase):
         self.assertEqual(output.strip(), "The regular expression `orders-[0-9]+` is valid.")
         # RE2 does not support lookahead. The second pattern is invalid in every regex syntax.
         for pattern in ("(?=a)b", "(a"):
-            done = self.tool("--validate-regex", pattern, check=False)
-            self.assertNotEqual(done.returncode, 0, pattern)
-            self.assertIn(f"`{pattern}` is invalid", done.stdout)
+            self.assertIn(f"`{pattern}` is invalid", self.tool("--validate-regex", pattern).stdout)

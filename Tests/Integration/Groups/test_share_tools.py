@@ -339,21 +339,23 @@ class ShareTools(unittest.TestCase):
         topic = self.topic(1)
         process = self.started("console-share-consumer", "--topic", topic, "--group", topic)
         self.assertEqual(process.stdout.readline(), "0\n")
-        for words, printed in (
-            (["--delete", "--group", topic], f"Share group '{topic}' is not EMPTY."),
-            (["--delete", "--group", "nowhere"], "Group 'nowhere' is not a share group."),
+        # The exit codes are those of Kafka's tool.
+        for words, code, printed in (
+            (["--delete", "--group", topic], 0, f"Share group '{topic}' is not EMPTY."),
+            (["--delete", "--group", "nowhere"], 0, "Group 'nowhere' is not a share group."),
             (
                 ["--reset-offsets", "--to-latest", "--all-topics", "--execute", "--group", topic],
+                1,
                 f"Share group '{topic}' is not empty.",
             ),
-            (["--describe", "--group", "nowhere"], "Share group 'nowhere' does not exist."),
-            (["--describe", "--group", topic, "--members", "--state"], "takes at most one of these options"),
-            (["--reset-offsets", "--to-latest", "--all-topics", "--group", topic], "[execute] or [dry-run]"),
-            (["--delete-offsets", "--group", topic, "--topic", topic], "Error: "),
+            (["--describe", "--group", "nowhere"], 0, "Share group 'nowhere' does not exist."),
+            (["--describe", "--group", topic, "--members", "--state"], 1, "takes at most one of these options"),
+            (["--reset-offsets", "--to-latest", "--all-topics", "--group", topic], 1, "[execute] or [dry-run]"),
+            (["--delete-offsets", "--group", topic, "--topic", topic], 0, "Error: "),
         ):
             with self.subTest(words):
                 done = self.groups(*words, check=False)
-                self.assertEqual(done.returncode, 1)
+                self.assertEqual(done.returncode, code)
                 self.assertIn(printed, done.stdout + done.stderr)
 
 

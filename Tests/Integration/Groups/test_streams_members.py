@@ -266,17 +266,12 @@ class StreamsMembers(unittest.TestCase):
         self.assertIn("is inactive, but the current state is Stable.", rejected.stdout)
         self.assertEqual(member.leave(), 0)
 
+        # Like Kafka's tool, the tool prints no table for a group without members.
+        self.assertEqual(self.described(), [])
+
         def group_offsets():
-            reported = self.described()
-            self.assertEqual(
-                reported[:3],
-                [
-                    [],
-                    f"Error: Streams group '{self.group}' has no active members.".split(),
-                    ["GROUP", "TOPIC", "PARTITION", "OFFSET-LAG"],
-                ],
-            )
-            return {(row[1], int(row[2])): int(row[3]) for row in reported[3:]}
+            offsets = document(self.tool(*describe))["groups"][0]["offsets"]
+            return {(row["topic"], row["partition"]): row["lag"] for row in offsets}
 
         self.assertEqual(sum(group_offsets().values()), 0)
         reset = ["--reset-offsets", "--group", self.group]

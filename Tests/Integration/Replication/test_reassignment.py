@@ -332,10 +332,7 @@ class Reassignment(unittest.TestCase):
                 ]
             },
         )
-        done = run(
-            "delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", path, check=False
-        )
-        self.assertEqual(done.returncode, 1)
+        done = run("delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", path)
         self.assertIn("partition: orders-0\terror:", done.stdout)
         self.assertIn("partition: none-0\terror:", done.stdout)
 

@@ -301,8 +301,7 @@ class LostLocalData(TieredTestCase):
         self.assert_doctor_reports("remote-enable", "orders-0")
         explanation = self.cluster.tool("explain", "topic", "orders", check=False).stdout
         self.assertIn("does not enable tiered storage", " ".join(explanation.split()))
-        described = self.cluster.tool("topics", "--describe", "--topic", "orders").stdout
-        self.assertIn("\tRemoteErrors: enable:topic-not-tiered", described)
+        self.assertEqual(self.cluster.remote_log("orders")["errors"][0]["cause"], "topic-not-tiered")
         page = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
         self.assertEqual(page["partitions"][0]["remoteLog"]["errors"][0]["cause"], "topic-not-tiered")
         verification = self.cluster.bucket_tool("verify", "--topic", "orders").stdout
@@ -528,8 +527,8 @@ class LostReplicas(TieredTestCase):
         self.wait_until_in_sync()
         self.nodes[self.cluster.leader("orders", 0)].terminate(TIMEOUT)
         self.assert_reads("orders", range(30, 140))
-        under_replicated = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions"]
-        eventually(lambda: "\tRemoteSize: " in self.cluster.tool(*under_replicated).stdout, "the remote size")
+        under_replicated = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions", "--json"]
+        eventually(lambda: '"remoteSize"' in self.cluster.tool(*under_replicated).stdout, "the remote size")
 
     def test_verify_checks_the_remaining_partitions_after_a_partition_without_a_leader(self):
         configs = {**TIERED_TOPIC, "min_insync_replicas": 1}
@@ -658,19 +657,19 @@ class Authentication(TieredTestCase):
         def verify_plain_topic(*options):
             return self.cluster.tool("verify", "--topic", "plain", *options, user="bob", check=False)
 
-        describe, verify = ("topics", "--describe"), ("verify", "--config", self.node.config)
+        describe, verify = ("topics", "--describe", "--json"), ("verify", "--config", self.node.config)
         self.cluster.tool("topics", "--create", "--topic", "plain")
         allow("All", "--topic", "plain")
         allow("All", "--topic", "secret")
-        eventually(lambda: "Partition: 0" in output(*describe), "the permission for the topic")
-        self.assertNotIn("RemoteSize", output(*describe))
+        eventually(lambda: '"partition"' in output(*describe), "the permission for the topic")
+        self.assertNotIn("remoteSize", output(*describe))
         # Only the leader knows whether a topic that does not enable tiered storage has remote records.
         self.assertEqual(verify_plain_topic().returncode, 0)
         denied = verify_plain_topic("--config", self.node.config)
         self.assertEqual(denied.returncode, 1)
         self.assertIn("broker 1 did not report which partitions have remote records", denied.stderr)
         allow("Describe", "--cluster")
-        eventually(lambda: "RemoteSize" in output(*describe), "the remote size")
+        eventually(lambda: "remoteSize" in output(*describe), "the remote size")
         self.assertEqual(verify_plain_topic("--config", self.node.config).returncode, 0)
         self.assertIn("__remote_log_metadata", output(*verify))
         allow("Read", "--topic", "__remote_log_metadata")

@@ -197,7 +197,8 @@ class OnSeaweedFS(TieredTestCase):
         self.proxy.respond = lambda request: None
         self.check_failing_store("unavailable")
         self.assertEqual(self.cluster.remote_log("orders")["uploadLagSegments"], 3)
-        self.assertIn("upload:unavailable", self.cluster.tool("topics", "--describe", "--topic", "orders").stdout)
+        errors = self.cluster.remote_log("orders")["errors"]
+        self.assertIn(("upload", "unavailable"), [(error["operation"], error["cause"]) for error in errors])
         explained = self.cluster.tool("explain", "topic", "orders", check=False)
         self.assertIn("[remote-upload]", explained.stdout)
         self.assertNotEqual(explained.returncode, 0)

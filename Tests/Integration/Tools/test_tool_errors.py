@@ -27,7 +27,6 @@ INVALID_COMMANDS = [
     ("topics", ["--create", "--topic", "x", "--replication-factor", "5"], "replication factor of 5"),
     ("topics", ["--create", "--topic", "x", "--config", "retention.ms=soon"], "Invalid value soon"),
     ("topics", ["--create", "--topic", "x", "--config", "nope=1"], "Unknown topic config name: nope"),
-    ("configs", ["--describe", "--topic", "nope"], "'nope' doesn't exist"),
     ("configs", ["--alter", "--topic", "nope", "--add-config", "retention.ms=1"], "'nope' doesn't exist"),
     ("configs", ["--alter", "--topic", "t", "--add-config", "retention.ms=-7"], "Invalid value -7"),
     ("configs", ["--describe", "--broker", "one"], "must be a valid integer broker id, found: one"),
@@ -36,7 +35,7 @@ INVALID_COMMANDS = [
         ["--describe", "--entity-type", "brokers", "--entity-name", "one"],
         "must be a valid integer broker id, found: one",
     ),
-    ("configs", ["--describe", "--broker", "9"], "Broker 9 is not running"),
+    ("configs", ["--describe", "--all", "--broker", "9"], "Broker 9 is not running"),
     ("configs", ["--alter", "--broker-logger", "1", "--add-config", "network=LOUD"], "LOUD"),
     ("configs", ["--alter", "--broker-logger", "1", "--add-config", "nope=INFO"], "Logger nope does not exist"),
     ("configs", ["--alter", "--user", "ann", "--add-config", "SCRAM-SHA-256=[iterations=1,password=x]"], "4096 to"),
@@ -70,8 +69,6 @@ INVALID_COMMANDS = [
     ("get-offsets", ["--topic", "nope"], "Could not match any topic-partitions"),
     ("get-offsets", ["--topic-partitions", "t:7"], "Could not match any topic-partitions"),
     ("leader-election", ["--election-type", "preferred", "--topic", "nope", "--partition", "0"], "nope-0"),
-    ("consumer-groups", ["--describe", "--group", "nope"], "'nope' does not exist"),
-    ("consumer-groups", ["--delete", "--group", "nope"], "group id does not exist"),
     (
         "consumer-groups",
         ["--group", "g", "--topic", "nope", "--reset-offsets", "--to-earliest", "--execute"],
@@ -88,8 +85,6 @@ INVALID_COMMANDS = [
     ("reassign-partitions", ["--execute", "--reassignment-json-file", "TWICE"], "duplicate entries"),
     ("reassign-partitions", ["--execute", "--reassignment-json-file", "NO-BROKER"], "Unknown broker id 9"),
     ("reassign-partitions", ["--execute", "--reassignment-json-file", "NO-JSON"], "not JSON"),
-    ("delete-records", ["--offset-json-file", "BEYOND"], "OFFSET_OUT_OF_RANGE"),
-    ("delete-records", ["--offset-json-file", "NO-TOPIC"], "does not host this topic-partition"),
     ("cluster", ["unregister", "--id", "9"], "not currently registered"),
     (
         "e2e-latency",
@@ -97,6 +92,15 @@ INVALID_COMMANDS = [
         "INVALID_TOPIC_EXCEPTION",
     ),
     ("verify", ["--topic", "nope"], "'nope' does not exist"),
+]
+# Like Kafka's tools, these commands print the error as their result, and exit with 0.
+REPORTED_ERRORS = [
+    ("configs", ["--describe", "--topic", "nope"], "'nope' doesn't exist"),
+    ("consumer-groups", ["--describe", "--group", "nope"], "'nope' does not exist"),
+    ("consumer-groups", ["--delete", "--group", "nope"], "group id does not exist"),
+    ("delete-records", ["--offset-json-file", "BEYOND"], "OFFSET_OUT_OF_RANGE"),
+    ("delete-records", ["--offset-json-file", "NO-TOPIC"], "does not host this topic-partition"),
+    ("configs", ["--describe", "--broker", "9"], "The broker '9' doesn't exist"),
 ]
 PLANS = {"NO-TOPIC": ("nope", [1]), "TWICE": ("t", [1, 1]), "NO-BROKER": ("t", [9])}
 LIMIT = 30
@@ -150,12 +154,12 @@ class ToolErrors(unittest.TestCase):
 
     def test_tools_reject_unknown_names_and_invalid_values_without_changing_the_cluster(self):
         before = self.state()
-        for name, words, sentence in INVALID_COMMANDS:
+        for name, words, sentence in INVALID_COMMANDS + REPORTED_ERRORS:
             with self.subTest(tool=name, words=words):
                 began = time.monotonic()
                 done = self.tool(name, words)
                 output = done.stdout + done.stderr
-                self.assertEqual(done.returncode, 1, output)
+                self.assertEqual(done.returncode, 0 if (name, words, sentence) in REPORTED_ERRORS else 1, output)
                 self.assertIn(sentence, output)
                 self.assertNotIn("Fatal error", output)
                 self.assertLess(time.monotonic() - began, LIMIT)

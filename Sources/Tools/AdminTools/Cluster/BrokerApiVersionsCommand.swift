@@ -19,7 +19,7 @@ package enum BrokerApiVersionsCommand: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let admin = try await host.admin(arguments)
         let cluster = try await requireSuccess(await admin.describeCluster())
-        var code = ExitCode.success
+        var allSucceeded = true
         var nodes: [JSONValue] = []
         for node in cluster.nodes {
             let head =
@@ -38,12 +38,12 @@ package enum BrokerApiVersionsCommand: Tool {
             } catch {
                 host.output.failure(head + "ERROR: \(error.description)", isJSON: arguments.isJSON)
                 nodes.append(json(node, nil))
-                code = ExitCode.failure
+                allSucceeded = false
             }
         }
         await admin.close()
         if arguments.isJSON { host.output.json(["nodes": nodes]) }
-        return code
+        return arguments.exitCode(allSucceeded: allSucceeded)
     }
 
     /// Returns a node and its supported API versions as `--json` prints them. `versions` is nil if the request to the

@@ -129,7 +129,9 @@ package enum ConfigCommand: Tool {
         // Controllers cannot list groups.
         let listsGroups = entity.kind == .group && !arguments.has("bootstrap-controller")
         if let name = entity.name, !isAll, !arguments.isJSON,
-            try await isMissing(entity.kind, Identifier(name), admin, listsGroups: listsGroups)
+            try await isMissing(
+                entity.kind, Identifier(name), admin, listsGroups: listsGroups,
+                listsTopics: checksTopic)
         {
             host.output.line(
                 "The \(entity.singular) '\(name)' doesn't exist and doesn't have dynamic config.")
@@ -161,18 +163,29 @@ package enum ConfigCommand: Tool {
         if arguments.isJSON { host.output.json(["entities": entities]) }
     }
 
-    /// Returns true for a group or a client metrics subscription that does not exist. DescribeConfigs would return
-    /// default values for it.
+    /// Returns true if the cluster does not list the entity. Like Kafka's tool, `--describe` then prints a sentence and
+    /// succeeds.
     private static func isMissing(
-        _ kind: ConfigResource.Kind, _ name: Identifier, _ admin: Admin, listsGroups: Bool
+        _ kind: ConfigResource.Kind, _ name: Identifier, _ admin: Admin, listsGroups: Bool,
+        listsTopics: Bool
     ) async throws(ToolFailure) -> Bool {
-        if listsGroups {
+        switch kind {
+        case .group:
+            guard listsGroups else { return false }
             let known = try await groupNames(admin)
             return known.isComplete && !known.names.contains(name)
+        case .topic:
+            guard listsTopics else { return false }
+            let topics = try await requireSuccess(await admin.listTopics())
+            return !topics.contains { $0.name == name }
+        case .broker, .brokerLogger:
+            guard !name.isEmpty else { return false }
+            let cluster = try await requireSuccess(await admin.describeCluster())
+            return !cluster.nodes.contains { Identifier(node: $0.id) == name }
+        case .clientMetrics:
+            return try await requireSuccess(
+                await !admin.listConfigResources(.clientMetrics).contains(name))
         }
-        guard kind == .clientMetrics else { return false }
-        return try await requireSuccess(
-            await !admin.listConfigResources(.clientMetrics).contains(name))
     }
 
     /// Returns the sorted IDs of the groups that exist or have dynamic configs. `isComplete` is false if listing the
@@ -291,12 +304,19 @@ package enum ConfigCommand: Tool {
                 : "Completed updating config for \(entity.singular) \(name).")
     }
 
-    /// Returns a warning if `name` is not a broker setting. Like Kafka, the cluster accepts any name, because a plugin
-    /// may define it.
+    /// Returns a warning if the broker config `name` has no effect. Like Kafka, the cluster accepts any name, because a
+    /// plugin may define it.
     private static func warning(aboutBrokerConfig name: String) -> String? {
-        guard case .unknown(let hint) = SettingTables.classify(name) else { return nil }
-        return "warning: \(name) is not a known broker setting, so Martlet ignores it"
-            + (hint.map { " (\($0))" } ?? "") + "."
+        switch SettingTables.classify(name) {
+        case .known(let setting):
+            return SettingTables.reasonForNoEffect(setting.name).map {
+                "warning: \(name) has no effect in Martlet, because \($0)."
+            }
+        case .passedThrough: return nil
+        case .unknown(let hint):
+            return "warning: \(name) is not a known broker setting, so Martlet ignores it"
+                + (hint.map { " (\($0))" } ?? "") + "."
+        }
     }
 
     private static func changes(

@@ -98,3 +98,11 @@ extension ProducerDescription: JSONConvertible {
         ]
     }
 }
+
+extension Arguments {
+    /// Returns the exit code of a command that has printed a result or an error for each group or node. Kafka's tools
+    /// exit with 0 in both cases. A JSON document lacks the failed entries, so `--json` fails if there are any.
+    func exitCode(allSucceeded: Bool) -> Int32 {
+        allSucceeded || !isJSON ? ExitCode.success : ExitCode.failure
+    }
+}

@@ -34,8 +34,7 @@ package enum DeleteRecordsCommand: Tool {
                 host.output.line("partition: \(partition)\terror: \(error.description)")
             }
         }
-        let isDone = results.allSatisfy { if case .success = $0.result { true } else { false } }
-        return isDone ? ExitCode.success : ExitCode.failure
+        return ExitCode.success
     }
 
     /// Parses the `--offset-json-file` content and returns its partitions and offsets in file order.

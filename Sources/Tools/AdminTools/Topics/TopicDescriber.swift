@@ -69,11 +69,11 @@ struct TopicDescriber {
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
         }
-        let tiered = try await tieredPartitions(of: topics, admin, host)
         if arguments.isJSON {
+            let tiered = try await tieredPartitions(of: topics, admin, host)
             host.output.json(["topics": topics.compactMap { json($0, $1, moves, tiered) }])
         } else {
-            for (topic, configs) in topics { print(topic, configs, moves, tiered, host.output) }
+            for (topic, configs) in topics { print(topic, configs, moves, host.output) }
         }
     }
 
@@ -143,8 +143,7 @@ struct TopicDescriber {
 
     private func print(
         _ topic: TopicDescription, _ configs: [ConfigEntry],
-        _ moves: [TopicPartition: OngoingReassignment],
-        _ tiered: [TopicPartition: TieredPartitionStatus], _ output: ToolOutput
+        _ moves: [TopicPartition: OngoingReassignment], _ output: ToolOutput
     ) {
         let own = configs.filter { $0.source != .defaultValue }
         if arguments.has("topics-with-overrides") {
@@ -154,9 +153,7 @@ struct TopicDescriber {
         if showsTopics { output.line(Self.topicLine(topic, own, moves)) }
         for partition in selectedPartitions(of: topic, configs, moves) {
             let name = TopicPartition(topic.name, partition.partition)
-            output.line(
-                Self.partitionLine(partition, of: topic.name, moves[name])
-                    + (tiered[name].map(Self.tieredColumns) ?? ""))
+            output.line(Self.partitionLine(partition, of: topic.name, moves[name]))
         }
     }
 
@@ -241,15 +238,6 @@ struct TopicDescriber {
         return "Topic: \(topic.name)\tTopicId: \(topic.id)"
             + "\tPartitionCount: \(topic.partitions.count)\tReplicationFactor: \(replicationFactor)"
             + "\tConfigs: \(settings)"
-    }
-
-    /// The columns that follow Kafka's columns in the line of a tiered partition.
-    private static func tieredColumns(_ status: TieredPartitionStatus) -> String {
-        func ifKnown(_ bytes: Int64) -> String { status.isMetadataLoaded ? String(bytes) : "N/A" }
-        let errors = status.failures.map { "\($0.operation.rawValue):\($0.cause)" }
-        return "\tLocalSize: \(status.localSize)\tRemoteSize: \(ifKnown(status.remoteSize))"
-            + "\tUploadLag: \(ifKnown(status.uploadLagBytes))"
-            + (errors.isEmpty ? "" : "\tRemoteErrors: \(errors.joined(separator: ","))")
     }
 
     static func partitionLine(

@@ -241,7 +241,7 @@ class TieredCluster(Cluster):
         return document(self.tool("topics", "--describe", "--topic", topic, "--json"))["topics"][0]
 
     def remote_log(self, topic):
-        """Returns the status of tiered storage that `topics --describe` reports for partition 0, or None."""
+        """Returns the status of tiered storage that `topics --describe --json` reports for partition 0, or None."""
         return self.describe(topic)["partitions"][0]["remoteLog"]
 
     def findings(self, check):

@@ -101,11 +101,10 @@ package enum ConsumerGroupCommand: Tool {
             // Validate with the same regular expression library that the broker uses.
             _ = try Patterns.TopicPattern.compile(text)
             host.output.line("The regular expression `\(text)` is valid.")
-            return ExitCode.success
         } catch {
             host.output.line("The regular expression `\(text)` is invalid: \(error).")
-            return ExitCode.failure
         }
+        return ExitCode.success
     }
 
     // MARK: Deleting
@@ -114,7 +113,8 @@ package enum ConsumerGroupCommand: Tool {
         _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let ids = try await GroupKind.consumer.selectedGroups(arguments, admin)
-        return await GroupDeletion(kind: .consumer, host: host).run(ids, admin).code
+        await GroupDeletion(kind: .consumer, host: host).run(ids, admin)
+        return ExitCode.success
     }
 
     private static func deleteOffsets(

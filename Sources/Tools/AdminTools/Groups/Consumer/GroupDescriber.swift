@@ -35,7 +35,7 @@ struct GroupDescriber {
             }
         }
         if arguments.isJSON { host.output.json(["groups": groups]) }
-        return allSucceeded ? ExitCode.success : ExitCode.failure
+        return arguments.exitCode(allSucceeded: allSucceeded)
     }
 
     /// Returns the JSON output of `--describe` for a consumer group: its offsets, members, state or rebalance history,

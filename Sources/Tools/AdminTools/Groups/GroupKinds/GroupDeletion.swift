@@ -42,10 +42,11 @@ struct GroupDeletion {
         return classify(names, known: known)
     }
 
-    /// Deletes the groups and prints the outcome. Returns the deleted groups and the exit code.
+    /// Deletes the groups and prints the outcome. Returns the deleted groups.
+    @discardableResult
     func run(
         _ names: [Identifier], rejected: [Rejection] = [], _ admin: Admin
-    ) async -> (deleted: [Identifier], code: Int32) {
+    ) async -> [Identifier] {
         var failed = rejected
         var deleted: [Identifier] = []
         for result in await admin.deleteGroups(names) {
@@ -59,7 +60,7 @@ struct GroupDeletion {
         guard !failed.isEmpty else {
             host.output.line(
                 "Deletion of requested \(kind.rawValue) groups (\(list)) was successful.")
-            return (deleted, ExitCode.success)
+            return deleted
         }
         host.output.line("\nError: Deletion of some \(kind.rawValue) groups failed:")
         for (group, reason) in failed {
@@ -68,7 +69,7 @@ struct GroupDeletion {
         if !deleted.isEmpty {
             host.output.line("\nThese \(kind.rawValue) groups were deleted successfully: \(list)")
         }
-        return (deleted, ExitCode.failure)
+        return deleted
     }
 }
 

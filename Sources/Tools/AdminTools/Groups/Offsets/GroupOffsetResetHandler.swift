@@ -17,8 +17,8 @@ protocol GroupOffsetResetHandler: Sendable {
         for partitions: [TopicPartition], of group: Identifier,
         committed: [TopicPartition: CommittedOffset]
     ) -> String?
-    /// Performs any follow-up work after a group's offsets were reset. Returns false if that work failed.
-    func finishReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure) -> Bool
+    /// Performs any follow-up work after a group's offsets were reset.
+    func finishReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure)
 }
 
 /// The offset reset operations for consumer groups, with either the classic or the consumer protocol.
@@ -40,5 +40,5 @@ struct ConsumerGroupOffsetResetHandler: GroupOffsetResetHandler {
         committed: [TopicPartition: CommittedOffset]
     ) -> String? { nil }
 
-    func finishReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure) -> Bool { true }
+    func finishReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure) {}
 }

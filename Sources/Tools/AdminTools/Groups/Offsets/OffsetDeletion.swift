@@ -23,12 +23,14 @@ enum OffsetDeletion {
         var rows: [(topic: Identifier, partition: Int32?, failure: ClientError?)] = unknown.map {
             ($0.topic, $0.partition, .rejected(.unknownTopicOrPartition, message: nil))
         }
+        // As in Kafka, only the errors of the coordinator change the summary.
+        var allSucceeded = true
         if !partitions.isEmpty {
             let results = try await requireSuccess(
                 await admin.deleteGroupOffsets(group, of: partitions), errorPrefix: "\nError: ")
             rows += results.map { ($0.partition.topic, $0.partition.partition, $0.failure) }
+            allSucceeded = results.allSatisfy { $0.failure == nil }
         }
-        let allSucceeded = rows.allSatisfy { $0.failure == nil }
         host.output.line(
             allSucceeded
                 ? "Request succeeded for deleting offsets from group \(group)."
@@ -39,6 +41,6 @@ enum OffsetDeletion {
         {
             host.output.line(line)
         }
-        return allSucceeded ? ExitCode.success : ExitCode.failure
+        return ExitCode.success
     }
 }

@@ -86,7 +86,7 @@ package enum ShareGroupCommand: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let names = try await GroupKind.share.selectedGroups(arguments, admin)
         let verbose = arguments.has("verbose")
-        var code = ExitCode.success
+        var allSucceeded = true
         var groups: [JSONValue] = []
         for name in Set(names).sorted() {
             let group: GroupDescription
@@ -95,7 +95,7 @@ package enum ShareGroupCommand: Tool {
             } catch .rejected(.groupIdNotFound, _) {
                 host.output.failure(
                     "\nError: Share group '\(name)' does not exist.", isJSON: arguments.isJSON)
-                code = ExitCode.failure
+                allSucceeded = false
                 continue
             } catch {
                 throw .failed("Error: \(error.description)")
@@ -121,7 +121,7 @@ package enum ShareGroupCommand: Tool {
             for line in lines { host.output.line(line) }
         }
         if arguments.isJSON { host.output.json(["groups": groups]) }
-        return code
+        return arguments.exitCode(allSucceeded: allSucceeded)
     }
 
     /// Returns the JSON output of `--describe` for a share group. The flags select which details it contains.
@@ -147,7 +147,8 @@ package enum ShareGroupCommand: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let deletion = GroupDeletion(kind: .share, host: host)
         let (deletable, rejected) = try await deletion.classifySelectedGroups(arguments, admin)
-        return await deletion.run(deletable, rejected: rejected, admin).code
+        await deletion.run(deletable, rejected: rejected, admin)
+        return ExitCode.success
     }
 
     private static func deleteOffsets(
@@ -164,6 +165,6 @@ package enum ShareGroupCommand: Tool {
         }
         host.output.line()
         for line in ShareGroupReport.deleted(results) { host.output.line(line) }
-        return results.allSatisfy { $0.failure == nil } ? ExitCode.success : ExitCode.failure
+        return ExitCode.success
     }
 }

@@ -153,10 +153,10 @@ package enum StreamsGroupCommand: Tool {
                 if !found.isEmpty { topics.append((group, found)) }
             }
         }
-        let (deleted, code) = await deletion.run(deletable, rejected: rejected, admin)
-        let allSucceeded = await StreamsInternalTopics(host: host).delete(
+        let deleted = await deletion.run(deletable, rejected: rejected, admin)
+        await StreamsInternalTopics(host: host).delete(
             topics.filter { deleted.contains($0.group) }, admin)
-        return allSucceeded ? code : ExitCode.failure
+        return ExitCode.success
     }
 
     private static func deleteOffsets(
@@ -201,10 +201,10 @@ struct StreamsGroupOffsetResetHandler: GroupOffsetResetHandler {
             ? nil : "One or more topics are not part of the group '\(group)'."
     }
 
-    func finishReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure) -> Bool {
+    func finishReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure) {
         let topics = StreamsInternalTopics(host: host)
         let named = arguments.identifiers("delete-internal-topic")
-        guard arguments.has("delete-all-internal-topics") || !named.isEmpty else { return true }
+        guard arguments.has("delete-all-internal-topics") || !named.isEmpty else { return }
         let all = try await topics.all(of: group, admin)
         guard !arguments.has("delete-all-internal-topics") else {
             return await topics.delete(all, of: group, admin)
@@ -213,7 +213,6 @@ struct StreamsGroupOffsetResetHandler: GroupOffsetResetHandler {
         for topic in named where !all.contains(topic) {
             topics.reportNonInternalTopic(topic, of: group)
         }
-        let mine = named.filter(all.contains)
-        return await topics.delete(mine, of: group, admin) && mine.count == named.count
+        await topics.delete(named.filter(all.contains), of: group, admin)
     }
 }

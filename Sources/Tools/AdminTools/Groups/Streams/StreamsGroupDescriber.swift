@@ -33,7 +33,7 @@ struct StreamsGroupDescriber {
                 groups.append(try await json(group, admin))
                 continue
             }
-            if group.state == "Empty" {
+            if group.state == "Empty", arguments.has("state") {
                 host.output.line("\nError: Streams group '\(name)' has no active members.")
             }
             for line in try await lines(group, admin) { host.output.line(line) }
@@ -71,11 +71,11 @@ struct StreamsGroupDescriber {
     ) async throws(ToolFailure) -> [String] {
         let verbose = arguments.has("verbose")
         if arguments.has("state") { return StreamsGroupReport.state(group, verbose: verbose) }
-        if arguments.has("members") {
-            return group.members.isEmpty ? [] : StreamsGroupReport.members(group, verbose: verbose)
-        }
-        let rows = try await rows(of: group, admin)
-        return rows.isEmpty ? [] : StreamsGroupReport.offsets(group.id, rows, verbose: verbose)
+        guard !group.members.isEmpty else { return [] }
+        if arguments.has("members") { return StreamsGroupReport.members(group, verbose: verbose) }
+        let active = Set(group.activePartitions)
+        let rows = try await rows(of: group, admin).filter { active.contains($0.partition) }
+        return StreamsGroupReport.offsets(group.id, rows, verbose: verbose)
     }
 
     /// Returns a row for each partition of an active task, and for each source topic partition with a committed offset.

@@ -34,20 +34,17 @@ struct StreamsInternalTopics {
                 + "deleted with the group '\(group)'.")
     }
 
-    /// Deletes internal topics of a streams group that is not itself being deleted. Returns true if all deletions
-    /// succeeded.
-    func delete(_ topics: [Identifier], of group: Identifier, _ admin: Admin) async -> Bool {
-        guard let failure = await failure(deleting: topics, admin) else { return true }
+    /// Deletes internal topics of a streams group that is not itself being deleted.
+    func delete(_ topics: [Identifier], of group: Identifier, _ admin: Admin) async {
+        guard let failure = await failure(deleting: topics, admin) else { return }
         host.output.line(
             "\nError: Deleting internal topics for group '\(group)' failed due to "
                 + failure.description)
-        return false
     }
 
-    /// Deletes the internal topics of deleted groups and prints the outcome. Returns true if all deletions succeeded.
-    func delete(_ topics: [(group: Identifier, topics: [Identifier])], _ admin: Admin) async -> Bool
-    {
-        guard !topics.isEmpty else { return true }
+    /// Deletes the internal topics of deleted groups and prints the outcome.
+    func delete(_ topics: [(group: Identifier, topics: [Identifier])], _ admin: Admin) async {
+        guard !topics.isEmpty else { return }
         var failed: [(group: Identifier, failure: ClientError)] = []
         for (group, names) in topics {
             if let failure = await failure(deleting: names, admin) {
@@ -59,7 +56,7 @@ struct StreamsInternalTopics {
             host.output.line(
                 "Deletion of associated internal topics of the streams groups (\(groups)) was "
                     + "successful.")
-            return true
+            return
         }
         host.output.line("Deletion of some associated internal topics failed:")
         for (group, failure) in failed {
@@ -67,7 +64,6 @@ struct StreamsInternalTopics {
                 "* Internal topics of the streams group '\(group)' could not be deleted due to: "
                     + failure.description)
         }
-        return false
     }
 
     /// Deletes the topics one at a time, so that a missing topic does not block the others. Returns the last error.
