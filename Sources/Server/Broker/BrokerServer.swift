@@ -86,6 +86,12 @@ public final class BrokerServer: Sendable {
         for warning in configuration.warnings {
             logging.log("config").warn("configuration", ["warning": warning])
         }
+        let ignored = configuration.settings.ignoredInFile.map {
+            "\($0.name) has no effect, because \($0.reason)."
+        }
+        if !ignored.isEmpty {
+            logging.log("config").warn("settingsIgnored", ["cause": ignored.joined(separator: " ")])
+        }
         let security = try NodeSecurity(
             configuration, world.transport, log: logging.log("security"))
         let checked = try ValidatedLogDirectories.check(
@@ -213,6 +219,7 @@ public final class BrokerServer: Sendable {
                 }
             }
             controlPlane.checkpointsRequested = { logMaintenance.take().requestCheckpoints() }
+            controlPlane.publisher.aclsLoaded = { socketServer.startControllerListeners(failed) }
             controlPlane.serving = {
                 do throws(StartError) {
                     try socketServer.startListening()

@@ -12,8 +12,9 @@ internal import Telemetry
 /// The manager of the node's broker and controller listeners, like Kafka's `SocketServer`. It binds the listeners at
 /// startup. It also adds, moves and removes broker listeners when the dynamic config `listeners` changes.
 ///
-/// The controller listeners accept connections immediately, because the quorum needs them. The broker listeners accept
-/// connections only after `startListening`, so that no client connects before the broker can serve requests.
+/// The controller listeners accept connections immediately, because the quorum needs them. Those that
+/// `early.start.listeners` omits wait for the ACLs. The broker listeners accept connections only after
+/// `startListening`, so that no client connects before the broker can serve requests.
 final class SocketServer: ListenerManager {
     /// The switch that stops a closed listener from admitting the connections that it has already accepted.
     private final class Admission: Sendable {
@@ -79,10 +80,28 @@ final class SocketServer: ListenerManager {
             try state.withLock { state throws(NetworkError) in
                 guard state.phase == .starting else { return }
                 state.phase = .listening
-                for listener in state.listeners { try listener.socket.startListening() }
+                for listener in state.listeners where listener.kind == .broker {
+                    try listener.socket.startListening()
+                }
             }
         } catch {
             throw StartError(Self.message(for: error))
+        }
+    }
+
+    /// Starts to accept connections on the controller listeners that have waited for the ACLs.
+    ///
+    /// - Parameter failed: Called with a message after an error. It must stop the node.
+    func startControllerListeners(_ failed: (String) -> Void) {
+        do throws(NetworkError) {
+            try state.withLock { state throws(NetworkError) in
+                guard state.phase != .stopped else { return }
+                for listener in state.listeners where listener.kind == .controller {
+                    try listener.socket.startListening()
+                }
+            }
+        } catch {
+            failed(Self.message(for: error))
         }
     }
 
@@ -163,7 +182,8 @@ final class SocketServer: ListenerManager {
         let endpoints = configuration.brokerListeners + configuration.controllerListeners
         options.wildcardIsDualStack =
             endpoint.port == 0 || endpoints.count { $0.port == endpoint.port } == 1
-        options.listenMode = kind == .broker ? .deferred : .immediate
+        let startsEarly = kind == .controller && configuration.startsEarly(endpoint.listener)
+        options.listenMode = startsEarly ? .immediate : .deferred
         let admission = Admission()
         let socket = try node.world.transport.listen(
             host: endpoint.host, port: endpoint.port, options: options, loops: shards.map(\.loop)

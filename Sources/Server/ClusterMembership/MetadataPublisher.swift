@@ -20,6 +20,7 @@ package final class MetadataPublisher {
     var listenerShard: LoopBound<any MetadataListener>?
     package let dynamicConfigs: DynamicConfigPublisher
     private var replay = MetadataBatchLoader()
+    private var invalidConfigs = InvalidConfigReport()
     private var recorder = ClusterChangeRecorder()
     /// The last replayed offset, including the records of an open metadata transaction.
     package private(set) var replayedOffset = Offset.none
@@ -46,6 +47,8 @@ package final class MetadataPublisher {
     var published: ((MetadataDelta) -> Void)?
     /// Called once, when `metadata.version` rules out a rollback to Kafka 3.6 or earlier.
     package var reachedKafka37: (() -> Void)?
+    /// Called once, after the first ACLs have been posted to the shards.
+    package var aclsLoaded: (() -> Void)?
     var restorePlanCheck = RestorePlanCheck(bootstrap: [])
     /// Called with the reason if the node must stop instead of applying the metadata.
     var failed: ((String) -> Void)?
@@ -220,6 +223,7 @@ package final class MetadataPublisher {
         let (image, delta) = replay.takeUpdate()
         publishDeletionHold(of: image)
         reportOutdatedMetadata(in: image)
+        if node.configuration.isBroker { invalidConfigs.update(image, delta, on: node) }
         if image.metadataVersion.hasControllerRegistrations { reachedKafka37.take()?() }
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)
@@ -277,6 +281,7 @@ package final class MetadataPublisher {
         let authorizer = Authorizer(settings, replay.published)
         for shard in shards { shard.post { $0.updateAuthorizer(authorizer) } }
         listenerShard?.post { $0.updateAuthorizer(authorizer) }
+        aclsLoaded.take()?()
     }
 
     /// Publishes SCRAM credentials independently of the image, because nodes authenticate before the quorum has formed

@@ -58,7 +58,11 @@ struct OutdatedMetadataReport {
         let overrides = image.configuredResources(of: .topic).map {
             ($0.name.text, image.dictionary(of: $0))
         }
-        return IgnoredTopicConfig.all(in: overrides).prefix(Self.namesMax).map { config in
+        // `InvalidConfigReport` reports the invalid values of known configs.
+        let unknown = IgnoredTopicConfig.all(in: overrides).filter {
+            SettingTables.topic($0.name) == nil
+        }
+        return unknown.prefix(Self.namesMax).map { config in
             let shown = config.topics.prefix(Self.namesMax)
             let more = config.topics.count - shown.count
             let list = shown.joined(separator: ", ") + (more > 0 ? " and \(more) more" : "")

@@ -40,7 +40,8 @@ extension ClientConnection {
 
     /// Applies the request size limit and the timeout for unauthenticated clients. Called on SASL listeners only.
     func awaitAuthentication() {
-        connection.setFrameLimit(server.context.node.authConfig.requestMaxBytes)
+        let node = server.context.node
+        connection.setFrameLimit(min(node.authConfig.requestMaxBytes, node.requestSizeMax))
         connection.loop.scheduleTimer(at: connection.loop.now + Self.authenticationTimeout) {
             [weak self] in
             guard let self, self.isUnauthenticated else { return }

@@ -7,7 +7,7 @@ from support.clients.raw_client import RawClient, batch, compact_string, record,
 from support.cluster import run
 from support.storage.metadata_log import CONFIG, NodeCase, append, metadata_record
 
-TOPIC, BROKER, GROUP = 2, 4, 32
+TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
 INVALID_CONFIG = 40
 
 
@@ -68,12 +68,7 @@ class ForeignConfigs(NodeCase):
         self.produce()
         self.assertEqual(
             re.findall(r"storedConfigIgnored config=(\S+)", self.node.tail(1000)),
-            [
-                "internal.segment.bytes",
-                "message.format.version",
-                "segment.bytes",
-                "log.message.timestamp.difference.max.ms",
-            ],
+            ["message.format.version", "log.message.timestamp.difference.max.ms"],
         )
         self.assertEqual(len(glob.glob(f"{self.data}/t-0/*.log")), 1)
         self.assertEqual(self.alter(TOPIC, "t", {"retention.ms": "1000000"}), 0)
@@ -101,6 +96,28 @@ class ForeignConfigs(NodeCase):
         until(is_reported, "the status names the value")
         run("configs", *server, "--alter", "--broker-defaults", "--delete-config", "log.roll.ms")
         until(lambda: not is_reported(), "the finding ends")
+
+    def test_invalid_values_of_topics_groups_and_subscriptions_are_reported_until_they_are_corrected(self):
+        self.start_with(
+            config(TOPIC, "t", "segment.ms", "-1"),
+            config(GROUP, "g", "share.isolation.level", "any"),
+            config(CLIENT_METRICS, "s", "match", "client_id=(?P<name>a)"),
+        )
+        server = "--bootstrap-server", self.cluster.bootstrap
+        labels = ["group g:", "subscription s:", "topic t:"]
+
+        def reported():
+            status = run("status", *server, "--json", check=False).stdout
+            return [label for label in labels if label in status]
+
+        until(lambda: reported() == labels, "the status names all three resources")
+        # A change of the broker's own configs does not end the finding.
+        self.assertEqual(self.alter(BROKER, "", {"log.retention.ms": "5000000"}), 0)
+        self.assertEqual(self.alter(CLIENT_METRICS, "s", {"match": "client_id=(?<name>a)"}), 0)
+        until(lambda: reported() == ["group g:", "topic t:"], "the subscription is no longer reported")
+        self.assertEqual(self.alter(GROUP, "g", {"share.isolation.level": "read_committed"}), 0)
+        run("configs", *server, "--alter", "--topic", "t", "--delete-config", "segment.ms")
+        until(lambda: reported() == [], "the finding ends")
 
     def test_tiered_topic_keeps_its_whole_log_and_is_not_disabled_without_confirmation(self):
         self.node.write_config(log_retention_check_interval_ms=50)

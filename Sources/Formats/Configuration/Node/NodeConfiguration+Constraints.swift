@@ -110,8 +110,8 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
     }
 
-    /// Checks that nodes are authorized to send requests to each other, because the cluster cannot form otherwise. On a
-    /// listener without authentication, a node's principal is anonymous.
+    /// Checks the authorizer's settings, and warns if the node is not a super user. Such a node works only if an ACL
+    /// grants it CLUSTER_ACTION. On a listener without authentication, a node's principal is anonymous.
     private mutating func checkAuthorizer() {
         guard settings.hasAuthorizer else { return }
         guard settings.text("authorizer.class.name") == NodeConfiguration.standardAuthorizer else {
@@ -128,11 +128,11 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
         guard !isOpen else { return }
         for (listener, principal) in nodePrincipals where !superUsers.contains(principal) {
-            reject(
+            warn(
                 "super.users",
-                allowed:
-                    "a list that includes \(principal), the principal that nodes use on the listener "
-                    + "\(listener); or set allow.everyone.if.no.acl.found=true")
+                "does not include \(principal), the principal that this node uses on the listener \(listener). "
+                    + "Other nodes reject its requests unless an ACL grants it ClusterAction. Controllers must "
+                    + "be super users, because they connect before they have loaded the ACLs.")
             return
         }
     }
@@ -170,6 +170,11 @@ extension NodeConfiguration.NodeConfigurationParser {
         for name in ["create.topic.policy.class.name", "alter.config.policy.class.name"]
         where settings.text(name) != nil {
             reject(name, allowed: "unset, because policies are not supported yet")
+        }
+        if settings.text("client.quota.callback.class") != nil {
+            reject(
+                "client.quota.callback.class",
+                allowed: "unset, because only the quotas that the configs tool sets are enforced")
         }
         // ACLs that were written for the principals of a custom builder would match other users, or none.
         for (name, value) in settings.fromFile.sorted(by: { $0.key < $1.key })

@@ -247,3 +247,12 @@ extension ListenerAddress {
         ListenerAddress(name: name, host: "", port: port)
     }
 }
+
+extension NodeConfiguration {
+    /// Returns true if the controller listener `name` accepts connections before the ACLs are loaded.
+    public func startsEarly(_ name: String) -> Bool {
+        let setting = "early.start.listeners"
+        guard settings.hasAuthorizer, settings.text(setting) != nil else { return true }
+        return settings.list(setting).contains { $0.uppercased() == name }
+    }
+}

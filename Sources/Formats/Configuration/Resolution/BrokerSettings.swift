@@ -115,6 +115,16 @@ public struct BrokerSettings: Sendable {
         }.sorted()
     }
 
+    /// The settings in `server.properties` that differ from their defaults and have no effect, sorted by name.
+    public var ignoredInFile: [(name: String, reason: String)] {
+        fromFile.sorted { $0.key < $1.key }.compactMap { name, value in
+            guard let setting = SettingTables.broker(withListenerPrefix: name),
+                value != setting.defaultText ?? ""
+            else { return nil }
+            return SettingTables.reasonForNoEffect(setting.name).map { (name, $0) }
+        }
+    }
+
     /// Returns all values of `setting` and its synonyms with their config sources, in order of precedence. Units are
     /// not converted: a value of `log.retention.hours` stays in hours.
     func configSources(of setting: Setting) -> [ResolvedSetting.Synonym] {

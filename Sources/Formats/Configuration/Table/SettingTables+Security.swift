@@ -175,8 +175,9 @@ extension SettingTables {
                 "sasl.server.callback.handler.class", nil,
                 "SASL server callback handler class."),
             .int(
-                "sasl.server.max.receive.size", 524_288, valid: .atLeast(1024),
-                "Maximum size of a SASL message before authentication."),
+                "sasl.server.max.receive.size", 524_288,
+                "Maximum size of a request before authentication. -1 means socket.request.max.bytes."
+            ),
             .string("security.providers", nil, "Classes that add security algorithms."),
             .boolean(
                 "ssl.allow.dn.changes", false,

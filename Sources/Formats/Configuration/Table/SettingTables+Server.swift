@@ -42,8 +42,8 @@ extension SettingTables {
                     + "permanently. The active controller's value applies."),
             .list(
                 "early.start.listeners", nil, valid: .listOfNonEmpty,
-                "Listeners that start before the authorizer is ready. Defaults to the controller "
-                    + "listeners."),
+                "Controller listeners that accept connections before the authorizer has loaded the ACLs. "
+                    + "Defaults to all of them. Broker listeners always wait for the metadata."),
             .int(
                 "fetch.max.bytes", 57_671_680, valid: .atLeast(1024),
                 "Maximum size of a fetch response. The first batch is returned even if it is larger."

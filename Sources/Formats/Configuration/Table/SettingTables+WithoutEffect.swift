@@ -100,13 +100,13 @@ extension SettingTables {
             "it selects a part of Java's security library, and Martlet uses OpenSSL",
             [
                 "ssl.keymanager.algorithm", "ssl.secure.random.implementation",
-                "ssl.trustmanager.algorithm", "security.providers",
+                "security.providers",
             ]
         ),
         (
             "it names Java classes, and Martlet has the behavior of Kafka's default built in",
             [
-                "client.quota.callback.class", "group.share.assignors",
+                "group.share.assignors",
                 "group.share.dlq.manager.class.name", "group.share.persister.class.name",
                 "group.streams.assignors", "kafka.metrics.reporters", "metric.reporters",
             ]

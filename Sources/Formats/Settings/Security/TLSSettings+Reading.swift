@@ -164,7 +164,7 @@ private struct TLSSettingsReader {
         }
     }
 
-    /// Rejects custom Java SSL engine factories and security providers, which Martlet cannot run.
+    /// Rejects custom Java SSL engine factories, security providers and trust managers, which Martlet cannot run.
     func rejectJavaClasses() throws(ConfigError) {
         let defaults = [
             "SunJSSE", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
@@ -174,6 +174,14 @@ private struct TLSSettingsReader {
                 throw ConfigError(
                     name, value: found, allowed: "unset, because Martlet uses OpenSSL")
             }
+        }
+        // A custom trust manager, such as SPIFFE's, may reject certificates that the trust store accepts.
+        let name = "ssl.trustmanager.algorithm"
+        if let found = value(name),
+            !["pkix", "sunpkix", "sunx509", "x509", "x.509"].contains(found.lowercased())
+        {
+            throw ConfigError(
+                name, value: found, allowed: "PKIX or SunX509, because Martlet uses OpenSSL")
         }
     }
 }

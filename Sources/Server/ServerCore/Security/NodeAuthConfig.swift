@@ -69,7 +69,8 @@ public final class NodeAuthConfig: Sendable {
         }
         self.inbound = inbound
         self.outbound = outbound
-        requestMaxBytes = settings.int("sasl.server.max.receive.size")
+        let receiveMax = settings.int("sasl.server.max.receive.size")
+        requestMaxBytes = receiveMax == -1 ? .max : max(receiveMax, 0)
         failedAuthenticationDelay = configuration.failedAuthenticationDelay
     }
 

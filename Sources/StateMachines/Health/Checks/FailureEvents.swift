@@ -45,8 +45,10 @@ package enum FailureEvents {
         shareRecordsLost shareStateLoadFailed snapshotOlderThanCommitted snapshotWriteFailed \
         tokenAuthenticationFailed transactionLoadFailed truncationRejected
         """,
-        .configuration:
-            "configVariableUnresolved dynamicConfigsInvalid listenerConfigsIgnored listenerFailed",
+        .configuration: """
+        configVariableUnresolved dynamicConfigsInvalid listenerConfigsIgnored listenerFailed \
+        storedConfigsInvalid
+        """,
         .check(.advertisedListener): "brokerUnreachable",
         .check(.brokerDown): "consumerLagLookupFailed",
         .check(.brokerNotReady): "eventLoopBlocked flushStalled",

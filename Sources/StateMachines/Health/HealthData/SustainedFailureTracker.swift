@@ -46,6 +46,8 @@ package struct SustainedFailureTracker: Sendable {
     /// The maximum length of a failure's cause, in characters. The limit is needed because a cause can contain text
     /// that a client has sent.
     static let causeLengthMax = 400
+    /// The log event for invalid configs of resources other than brokers.
+    private static let resourceConfigsEvent = "storedConfigsInvalid"
 
     fileprivate struct Key: Hashable {
         let name: String
@@ -110,9 +112,20 @@ package struct SustainedFailureTracker: Sendable {
         servedAt[listener] = now
     }
 
-    /// Discards the recorded failures of dynamic configs, because the configs have changed. If the node still cannot
-    /// apply a config, it logs that failure again.
-    package mutating func configsChanged() { streaks[.configuration] = nil }
+    /// Discards the recorded failures of the node's dynamic configs, because the configs have changed. If the node
+    /// still cannot apply a config, it logs that failure again.
+    package mutating func configsChanged() {
+        streaks[.configuration] = streaks[.configuration]?.filter {
+            $0.key.name == Self.resourceConfigsEvent
+        }
+    }
+
+    /// Discards the recorded failure of the configs of topics, groups and client metrics subscriptions.
+    package mutating func resourceConfigsChanged() {
+        streaks[.configuration] = streaks[.configuration]?.filter {
+            $0.key.name != Self.resourceConfigsEvent
+        }
+    }
 
     private mutating func addAttempts(
         _ count: Int, _ scope: Failure.Scope, _ name: String, at now: Instant

@@ -45,7 +45,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self):
-        self.server.key_requests += 1
+        self.server.key_requests.append(time.monotonic())
+        if not self.server.serves_keys:
+            return self.reply(503, b"")
         with open(self.server.issuer.keys, "rb") as file:
             self.reply(200, file.read())
 
@@ -84,7 +86,9 @@ class IdentityProvider(http.server.ThreadingHTTPServer):
     def __init__(self, directory):
         super().__init__(("127.0.0.1", 0), Handler)
         self.issuer = TokenIssuer(directory)
-        self.key_requests, self.token_requests = 0, []
+        # The times of the requests for the JWKS, and the clients that have requested tokens.
+        self.key_requests, self.token_requests = [], []
+        self.serves_keys = True
         # The latest request and claims of each client that has sent a valid assertion.
         self.assertions = {}
         self.client_keys = {name: os.path.join(directory, f"{name}.pem") for name in ("RS256", "ES256")}

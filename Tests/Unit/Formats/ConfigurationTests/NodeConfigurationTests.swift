@@ -281,15 +281,43 @@ struct NodeConfigurationTests {
         }
     }
 
-    @Test
-    func `a custom authorizer class, or an ACL setup that denies inter-node requests, is rejected`()
-        throws
+    @Test(arguments: [
+        "create.topic.policy.class.name", "alter.config.policy.class.name",
+        "client.quota.callback.class", "principal.builder.class",
+    ])
+    func `a Java class that would restrict clients is rejected`(_ name: String) throws {
+        #expect(try rejectedSettings(name + "=my.Own") == [name])
+    }
+
+    @Test func `a custom trust manager is rejected`() throws {
+        func read(_ algorithm: String) throws -> TLSSettings {
+            try TLSSettings { $0 == "ssl.trustmanager.algorithm" ? algorithm : nil }
+        }
+        #expect(throws: ConfigError.self) { try read("Spiffe") }
+        #expect(throws: Never.self) { try read("SunX509") }
+    }
+
+    @Test func `a setting without effect is reported only if it differs from its default`() throws {
+        let node = try parse("num.io.threads=16", "num.network.threads=3", "num.partitions=4")
+        #expect(node.settings.ignoredInFile.map(\.name) == ["num.io.threads"])
+    }
+
+    @Test func `early.start.listeners delays a controller listener only with an authorizer`() throws
     {
         let standard =
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+        let early = "early.start.listeners="
+        #expect(try parse(standard).startsEarly("CONTROLLER"))
+        #expect(try parse(standard, early + "CONTROLLER").startsEarly("CONTROLLER"))
+        #expect(try !parse(standard, early + "PLAINTEXT").startsEarly("CONTROLLER"))
+        #expect(try parse(early + "PLAINTEXT").startsEarly("CONTROLLER"))
+    }
+
+    @Test func `a custom authorizer class and a malformed super user are rejected`() throws {
+        let standard =
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
         #expect(try rejectedSettings("authorizer.class.name=my.Own") == ["authorizer.class.name"])
-        #expect(try rejectedSettings(standard) == ["super.users"])
-        #expect(try rejectedSettings(standard, "super.users=User:ann") == ["super.users"])
+        #expect(try rejectedSettings(standard, "super.users=User:ann").isEmpty)
         #expect(
             try rejectedSettings(standard, "super.users=ann", "allow.everyone.if.no.acl.found=true")
                 == ["super.users"])

@@ -139,11 +139,13 @@ struct NodeSASLConfigurationTests {
         #expect(try rejectedSettings(handler + "=" + own) == [])
     }
 
-    @Test func `super.users must include the node's principal on every inter-node listener`() throws
-    {
+    @Test func `a node that is not a super user on an inter-node listener gets a warning`() throws {
         let rules = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-        #expect(try rejectedSettings(rules, "super.users=User:n") == ["super.users"])
-        #expect(try rejectedSettings(rules, "super.users=User:ANONYMOUS") == ["super.users"])
-        #expect(try rejectedSettings(rules, "super.users=User:n;User:ANONYMOUS") == [])
+        func warnedSettings(_ superUsers: String) throws -> [String] {
+            try parse([rules, "super.users=" + superUsers]).get().warnings.map(\.name)
+        }
+        #expect(try warnedSettings("User:n") == ["super.users"])
+        #expect(try warnedSettings("User:ANONYMOUS") == ["super.users"])
+        #expect(try warnedSettings("User:n;User:ANONYMOUS") == [])
     }
 }

@@ -148,7 +148,8 @@ struct TLSSettingsTests {
     @Test func `with mutual TLS, super.users need not include the anonymous principal`() throws {
         let authorizer =
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-        #expect(throws: InvalidConfiguration.self) { try node(authorizer) }
-        _ = try node(authorizer, "ssl.client.auth=required", "super.users=User:CN=node")
+        #expect(try node(authorizer).warnings.map(\.name) == ["super.users"])
+        let mutual = try node(authorizer, "ssl.client.auth=required", "super.users=User:CN=node")
+        #expect(mutual.warnings.isEmpty)
     }
 }

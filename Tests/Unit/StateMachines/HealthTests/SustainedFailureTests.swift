@@ -173,6 +173,19 @@ struct SustainedFailureTests {
         #expect(tracker.sustainedFailures(at: time(100_000)).isEmpty)
     }
 
+    @Test func `failures of broker configs and of topic configs end independently`() throws {
+        var tracker = SustainedFailureTracker()
+        for event in ["dynamicConfigsInvalid", "storedConfigsInvalid"] {
+            let failure = FailureEvents.failure(of: event, isError: true) { [:] }
+            tracker.record(try #require(failure), at: time(0))
+        }
+        var other = tracker
+        tracker.configsChanged()
+        other.resourceConfigsChanged()
+        #expect(tracker.sustainedFailures(at: time(1)).map(\.name) == ["storedConfigsInvalid"])
+        #expect(other.sustainedFailures(at: time(1)).map(\.name) == ["dynamicConfigsInvalid"])
+    }
+
     @Test func `the number of streaks is limited, and new streaks replace ended streaks`() {
         var tracker = SustainedFailureTracker()
         let limit = SustainedFailureTracker.streaksMax
