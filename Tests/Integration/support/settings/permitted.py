@@ -34,6 +34,7 @@ def has_form(case, pattern):
     return re.fullmatch(pattern, f"{case.scope} {case.name}={case.value}")
 
 
+JAVA_CLASSES = "Other settings that name Java classes"
 UNUSABLE_NUMBERS = "Numbers with which a node cannot work"
 UNUSABLE_CONFIGS = "Dynamic broker configs with which Kafka would not start"
 PERMITTED = (
@@ -42,14 +43,8 @@ PERMITTED = (
         "A config provider variable that has no value or may not be read",
         only_kafka_accepts(r"file config\.providers=x"),
     ),
-    Entry(
-        "Other Java plug-in classes (`*.class.name`, `*.class`, `metric.reporters`)",
-        only_martlet_accepts(r"file \S+\.class=(no\.such\.Class)?"),
-    ),
-    Entry(
-        "A custom class in `group.consumer.assignors` or `group.share.assignors`",
-        only_martlet_accepts(r"file group\.\w+\.assignors=x"),
-    ),
+    Entry(JAVA_CLASSES, only_martlet_accepts(r"file \S+\.class=(no\.such\.Class)?")),
+    Entry(JAVA_CLASSES, only_martlet_accepts(r"file group\.\w+\.assignors=x")),
     Entry(
         "A broker session timeout shorter than three heartbeat intervals",
         only_kafka_accepts(r"file broker\.session\.timeout\.ms=(-\d+|0|1)"),
@@ -57,17 +52,12 @@ PERMITTED = (
     Entry(UNUSABLE_NUMBERS, only_kafka_accepts(r"\w+ \S+=NaN|(user|ip) \S+=(inf|nan)")),
     Entry(UNUSABLE_NUMBERS, only_kafka_accepts(r"file broker\.heartbeat\.interval\.ms=(-\d+|0)")),
     Entry(UNUSABLE_NUMBERS, only_kafka_accepts(r"topic internal\.segment\.bytes=(-\d+|0)")),
-    Entry(UNUSABLE_NUMBERS, only_kafka_accepts(r"file sasl\.server\.max\.receive\.size=(-\d+|0|1)")),
     Entry(UNUSABLE_CONFIGS, only_kafka_accepts(r"(cluster|broker) log\.flush\.interval\.ms=-\d+")),
     Entry(UNUSABLE_CONFIGS, only_kafka_accepts(r"(cluster|broker) log\.cleaner\.min\.compaction\.lag\.ms=\d{19}")),
     Entry(UNUSABLE_CONFIGS, only_kafka_accepts(r"(cluster|broker) config\.providers=,")),
     Entry(
         "Replication throttles in `server.properties`",
         only_kafka_accepts(r"file (\w+\.replication\.throttled\.rate|replica\.alter\.log\.dirs\.io\S+)=(-\d+|\d{19})?"),
-    ),
-    Entry(
-        "The patterns of a client metrics subscription",
-        only_martlet_accepts(r"client-metrics match=client_id=(\(\?.*|a\{|\\K)"),
     ),
 )
 
