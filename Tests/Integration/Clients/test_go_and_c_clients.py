@@ -10,19 +10,10 @@ import subprocess
 import unittest
 
 from support import TEST_PROGRAMS
-from support.clients.client_programs import GO_PATH, Programs
+from support.clients.client_programs import Programs, has_go
 
 # The broker versions that Sarama 1.22 can be configured for. Each one changes the requests that Sarama sends.
 SARAMA_VERSIONS = ["0.11.0.0", "1.0.0", "1.1.0", "2.0.0", "2.1.0", "2.2.0"]
-
-
-def has_go(package):
-    """Returns a reason to skip the tests, or None if the program can be built."""
-    if shutil.which("go") is None:
-        return "Go is not installed"
-    if not os.path.isdir(os.path.join(GO_PATH, "src", package)):
-        return f"{package} is not installed"
-    return None
 
 
 class Sarama(Programs, unittest.TestCase):

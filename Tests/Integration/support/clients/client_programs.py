@@ -13,6 +13,22 @@ from support.cluster import Cluster
 GO_PATH = "/usr/share/gocode"
 
 
+def has_go(package):
+    """Returns a reason to skip the tests, or None if the program can be built."""
+    if shutil.which("go") is None:
+        return "Go is not installed"
+    if not os.path.isdir(os.path.join(GO_PATH, "src", package)):
+        return f"{package} is not installed"
+    return None
+
+
+def build_go(program, *sources):
+    """Builds `program` offline, with the distribution's Go toolchain and source packages."""
+    cache = os.path.join(os.path.dirname(program), "cache")
+    environment = dict(os.environ, GOPATH=GO_PATH, GO111MODULE="off", GOFLAGS="", GOCACHE=cache)
+    subprocess.run(["go", "build", "-o", program, *sources], env=environment, check=True, timeout=400)
+
+
 class Programs:
     """A mixin with the tests for one program. A subclass defines how to build the program."""
 
@@ -34,16 +50,7 @@ class Programs:
 
     @classmethod
     def build_go(cls, folder):
-        # Build offline, with the distribution's Go toolchain and source packages.
-        environment = dict(
-            os.environ, GOPATH=GO_PATH, GO111MODULE="off", GOFLAGS="", GOCACHE=os.path.join(cls.directory, "cache")
-        )
-        subprocess.run(
-            ["go", "build", "-o", cls.program, os.path.join(TEST_PROGRAMS, folder, "main.go")],
-            env=environment,
-            check=True,
-            timeout=400,
-        )
+        build_go(cls.program, os.path.join(TEST_PROGRAMS, folder, "main.go"))
 
     def start(self, what, topic, count=0, **environment):
         return subprocess.Popen(
