@@ -171,8 +171,8 @@ class Corruption(unittest.TestCase):
                 self.wait_for_another_leader(leader)
                 self.cluster.stop()
 
-    def test_scrubber_reports_no_divergence_when_only_one_replica_is_compacted(self):
-        self.begin(log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB, log_cleaner_backoff_ms=20)
+    def test_verify_accepts_the_gaps_of_a_formerly_compacted_topic_and_finds_a_changed_record(self):
+        self.begin(log_cleaner_backoff_ms=20)
         # Only the leader compacts.
         for number in (2, 3):
             node = self.cluster.nodes[number]
@@ -211,28 +211,53 @@ class Corruption(unittest.TestCase):
             "cleanup.policy=delete",
         )
         self.write("orders", 30, first=30)
-        for number in self.cluster.nodes:
-            self.wait_for_rounds(number)
-            self.assertNotIn("replicasDiffer", self.cluster.nodes[number].tail(100_000))
-            self.assertEqual(self.metric(number, "martlet_log_differing_segments"), 0)
+        self.assertIn("agree on offsets 0 to 59, except for records that an earlier compaction", self.verify(0))
+        # Segment 40 was written after the change of the policy.
+        self.change_stopped_replica(2, lambda: forge(self.file(2, "orders", "log", 40)))
+        self.assertRegex(self.verify(1), "orders-0: offset 40: replica 2 has a record with timestamp")
 
-    def test_replica_divergence_is_logged_once(self):
-        self.begin(log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB)
+    def test_verify_finds_a_changed_batch_that_has_a_valid_checksum(self):
+        self.begin()
         self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB)
         self.write("orders", 30)
-        number = next(n for n in self.cluster.nodes if n != self.cluster.leader("orders", 0))
+        self.assertIn("agree on offsets 0 to 29\n", self.verify(0))
+        self.change_stopped_replica(2, lambda: forge(self.file(2, "orders", "log")))
+        self.assertRegex(self.verify(1), "orders-0: offset 0: .*replica 2 has a batch of offsets 0 to 0")
+
+    def test_verify_does_not_mistake_lost_records_for_compacted_records(self):
+        self.begin()
+        # Compaction would have kept the latest value of a key, and a compacted topic rejects records without a key.
+        findings = {
+            "keyed": "offset 4: replica [13] returns this record as the latest value",
+            "keyless": "offset 4: replica 2 lacks data",
+        }
+        for topic, key in ("keyed", b"unique"), ("keyless", None):
+            self.cluster.create_topic(topic, 1, 3, segment_bytes=MIB)
+            self.write(topic, 4, key=b"other")
+            self.write(topic, 1, first=4, key=key)
+            self.write(topic, 7, first=5, key=b"other")
+
+        def lose_records():
+            for topic in findings:
+                path = self.file(2, topic, "log")
+                flip(path, os.path.getsize(path) * 45 // 100)
+                run("storage", "accept-loss", "-c", self.cluster.nodes[2].config, "--partition", f"{topic}-0", "--yes")
+
+        self.change_stopped_replica(2, lose_records)
+        for topic, finding in findings.items():
+            self.assertRegex(self.verify(1, topic), finding)
+
+    def verify(self, exit_code, topic="orders"):
+        done = run("verify", "--bootstrap-server", self.cluster.bootstrap, "--topic", topic, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
+        return done.stdout
+
+    def change_stopped_replica(self, number, change):
         node = self.cluster.nodes[number]
         self.assertEqual(node.terminate(), 0)
-        forge(self.file(number, "orders", "log"))
+        change()
         node.start()
         node.wait_ready()
-        self.wait_for(number, "replicasDiffer partition=orders-0")
-        self.wait_for_rounds(number)
-        text = node.tail(100_000)
-        self.assertEqual(text.count("replicasDiffer"), 1)
-        self.assertIn("from=0 below=", text)
-        self.assertNotIn("segmentCorrupt", text)
-        self.assertEqual(self.metric(number, "martlet_log_differing_segments"), 1)
 
     def wait_for_rounds(self, number):
         """Waits until the scrubber has completed a few more passes over all logs."""

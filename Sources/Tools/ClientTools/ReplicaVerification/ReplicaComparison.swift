@@ -10,6 +10,15 @@ internal import Records
 /// independently, so a compacted log is compared record by record, and a replica may lack records that another replica
 /// has. `CommittedView` checks that such a replica still gives consumers the same state.
 struct ReplicaComparison {
+    /// The kind of log, which determines the differences that the comparison accepts.
+    enum Mode: Sendable {
+        case uncompacted
+        case compacted
+        /// The topic is not compacted now, but may have been. A replica may lack only records that have a key, because
+        /// a compacted topic accepts no other records.
+        case formerlyCompacted
+    }
+
     /// A summary of a batch or a record that is used to compare replicas. It must be equal on all replicas.
     struct Fingerprint: Hashable, Sendable {
         let offsets: ClosedRange<Offset>
@@ -19,12 +28,18 @@ struct ReplicaComparison {
         /// covers the timestamps.
         var timestamp = Timestamp.none
         let checksums: [UInt32]
+        /// False for a batch that compaction has changed.
+        var hasAllRecords = true
+        /// True for a record that has a key.
+        var hasKey = false
     }
 
     /// The first offset at which two replicas diverge, with a description.
     struct Divergence: Hashable, Sendable {
         let offset: Offset
         let message: String
+        /// True if the compaction of one replica could have caused a difference of this kind.
+        let mayBeCompaction: Bool
     }
 
     private struct ReplicaCursor {
@@ -34,16 +49,16 @@ struct ReplicaComparison {
         var next: Offset
     }
 
-    let isCompacted: Bool
+    private let mode: Mode
     private let end: Offset
     private var cursors: [ReplicaCursor]
 
     /// Creates a comparison of the given replicas of one partition.
     ///
     /// - Parameter range: The offsets that all replicas are expected to have.
-    init(of replicas: [BrokerID], range: Range<Offset>, isCompacted: Bool) {
+    init(of replicas: [BrokerID], range: Range<Offset>, mode: Mode) {
         end = range.upperBound
-        self.isCompacted = isCompacted
+        self.mode = mode
         cursors = replicas.map { ReplicaCursor(replica: $0, next: range.lowerBound) }
     }
 
@@ -98,15 +113,25 @@ struct ReplicaComparison {
                 return Divergence(
                     offset: offset,
                     message: "replica \(replica.rawValue) has \(Self.describe(piece)), replica "
-                        + "\(model.replica.rawValue) has \(Self.describe(model.piece))")
+                        + "\(model.replica.rawValue) has \(Self.describe(model.piece))",
+                    mayBeCompaction: !piece.hasAllRecords || !model.piece.hasAllRecords)
             }
         }
-        guard let lacking, let model, !isCompacted else { return nil }
+        guard let lacking, let model, !mayLack(model.piece) else { return nil }
         return Divergence(
             offset: offset,
             message:
                 "replica \(lacking.rawValue) lacks data that replica \(model.replica.rawValue) "
-                + "has: \(Self.describe(model.piece))")
+                + "has: \(Self.describe(model.piece))",
+            mayBeCompaction: true)
+    }
+
+    private func mayLack(_ piece: Fingerprint) -> Bool {
+        switch mode {
+        case .uncompacted: false
+        case .compacted: true
+        case .formerlyCompacted: piece.hasKey
+        }
     }
 
     private static func describe(_ piece: Fingerprint) -> String {
@@ -125,12 +150,14 @@ extension ReplicaComparison.Fingerprint {
     init(_ batch: RecordBatchView) {
         self.init(
             offsets: batch.baseOffset...batch.lastOffset, epoch: batch.partitionLeaderEpoch,
-            checksums: [batch.crc])
+            checksums: [batch.crc], hasAllRecords: batch.header.hasAllRecords)
     }
 
+    /// Creates the fingerprint of a record. `parts` are the key, the value, and the keys and values of the headers.
     init(_ offset: Offset, _ timestamp: Timestamp, _ parts: [SharedBytes?]) {
         self.init(
             offsets: offset...offset, timestamp: timestamp,
-            checksums: parts.map { part in part.map { $0.crc32c(0..<$0.count) } ?? .max })
+            checksums: parts.map { part in part.map { $0.crc32c(0..<$0.count) } ?? .max },
+            hasKey: parts[0] != nil)
     }
 }

@@ -36,7 +36,7 @@ extension ReplicaVerification {
     /// Compares the state that a `read_committed` consumer would build from each replica of a compacted log. Returns a
     /// description of the first difference, or nil if there is none.
     func compareViews(_ plan: PartitionTarget) async throws(ReadFailure) -> String? {
-        guard plan.isCompacted, plan.replicas.count > 1 else { return nil }
+        guard plan.mode != .uncompacted, plan.replicas.count > 1 else { return nil }
         var pending = [0...UInt64.max]
         while let hashes = pending.popLast() {
             guard let first = try await viewDifferences(plan, hashes) else {

@@ -10,7 +10,7 @@ struct ReplicaVerification: Sendable {
         let partition: TopicPartition
         let topicID: TopicID
         let replicas: [BrokerID]
-        let isCompacted: Bool
+        var mode: ReplicaComparison.Mode
         let isTiered: Bool
         /// The minimum time in milliseconds for which the topic retains every record (`retention.ms`). Nil if the topic
         /// has a `retention.bytes` limit, which can delete records of any age.
@@ -26,6 +26,8 @@ struct ReplicaVerification: Sendable {
         var bounds: [Range<Offset>] = []
         /// The descriptions of the problems that were found in the partition's replicas.
         var findings: [String] = []
+        /// True if the replicas of a topic that is not compacted were compared as compacted logs.
+        var isFormerlyCompacted = false
     }
 
     let admin: Admin
@@ -80,9 +82,11 @@ struct ReplicaVerification: Sendable {
         guard !outcome.range.isEmpty else {
             return ["\(partition): replicas \(replicaList) have no local records"]
         }
+        let exception = ", except for records that an earlier compaction may have removed"
         return [
             "\(partition): replicas \(replicaList) agree on offsets \(outcome.range.lowerBound.rawValue) to "
                 + "\(outcome.range.upperBound.rawValue - 1)"
+                + (outcome.isFormerlyCompacted ? exception : "")
         ]
     }
 
@@ -94,7 +98,14 @@ struct ReplicaVerification: Sendable {
             await findRange(plan, &outcome)
             guard !outcome.compared.isEmpty else { break }
             do throws(ReadFailure) {
-                if let found = try await compare(plan, outcome, &progress) {
+                var plan = plan
+                var found = try await compare(plan, outcome, &progress)
+                // The replicas keep their different gaps after `cleanup.policy` has changed from `compact` to `delete`.
+                if plan.mode == .uncompacted, found?.mayBeCompaction == true {
+                    (plan.mode, outcome.isFormerlyCompacted) = (.formerlyCompacted, true)
+                    found = try await compare(plan, outcome, &progress)
+                }
+                if let found {
                     outcome.findings.append("offset \(found.offset.rawValue): \(found.message)")
                 } else if let finding = try await compareViews(plan) {
                     outcome.findings.append(finding)
@@ -165,7 +176,7 @@ struct ReplicaVerification: Sendable {
         _ plan: PartitionTarget, _ outcome: Outcome, _ progress: inout ProgressIndicator
     ) async throws(ReadFailure) -> ReplicaComparison.Divergence? {
         var comparison = ReplicaComparison(
-            of: outcome.compared, range: outcome.range, isCompacted: plan.isCompacted)
+            of: outcome.compared, range: outcome.range, mode: plan.mode)
         while case let wanted = comparison.pendingFetches, !wanted.isEmpty {
             for (replica, offset) in wanted {
                 let (fingerprints, next) = try await read(plan, replica, offset, outcome.range)
@@ -215,7 +226,9 @@ struct ReplicaVerification: Sendable {
     private static func fingerprints(
         _ batches: [RecordBatchView], _ plan: PartitionTarget, from start: Offset
     ) throws(ClientError) -> [ReplicaComparison.Fingerprint] {
-        guard plan.isCompacted else { return batches.map { ReplicaComparison.Fingerprint($0) } }
+        guard plan.mode != .uncompacted else {
+            return batches.map { ReplicaComparison.Fingerprint($0) }
+        }
         var fingerprints: [ReplicaComparison.Fingerprint] = []
         for batch in batches {
             do {

@@ -117,7 +117,7 @@ package enum ReplicaVerificationTool: Tool {
                 let name = TopicPartition(topic.name, partition.partition)
                 return ReplicaVerification.PartitionTarget(
                     partition: name, topicID: topic.id, replicas: partition.replicas,
-                    isCompacted: policy.contains("compact"),
+                    mode: policy.contains("compact") ? .compacted : .uncompacted,
                     isTiered: entries.enablesTieredStorage
                         || statuses[name]?.lacksTopicConfig == true,
                     retainedMilliseconds: policy.contains("delete")

@@ -14,8 +14,10 @@ import Testing
 struct ReplicaComparisonTests {
     typealias Fingerprint = ReplicaComparison.Fingerprint
 
-    func comparison(_ range: Range<Offset>, isCompacted: Bool = false) -> ReplicaComparison {
-        ReplicaComparison(of: [1, 2], range: range, isCompacted: isCompacted)
+    func comparison(_ range: Range<Offset>, mode: ReplicaComparison.Mode = .uncompacted)
+        -> ReplicaComparison
+    {
+        ReplicaComparison(of: [1, 2], range: range, mode: mode)
     }
 
     func batch(_ offsets: ClosedRange<Offset>, epoch: LeaderEpoch = 3, crc: UInt32 = 9)
@@ -83,14 +85,31 @@ struct ReplicaComparisonTests {
 
     @Test
     func `replica verification lets compacted replicas lack records but compares shared records`() {
-        var it = comparison(0..<9, isCompacted: true)
+        var it = comparison(0..<9, mode: .compacted)
         #expect(it.add([record(0, "a"), record(3, "b"), record(8, "c")], of: 1, upTo: 9) == nil)
         #expect(it.add([record(3, "b"), record(5, "x")], of: 2, upTo: 6) == nil)
         #expect(it.add([record(8, "d")], of: 2, upTo: 9)?.offset == 8)
     }
 
+    @Test func `only a missing or thinned batch can be the result of compaction`() {
+        var thinned = batch(0...3, crc: 1)
+        thinned.hasAllRecords = false
+        for (other, expected) in [([], true), ([thinned], true), ([batch(0...3, crc: 1)], false)] {
+            var it = comparison(0..<4)
+            #expect(it.add([batch(0...3)], of: 1, upTo: 4) == nil)
+            #expect(it.add(other, of: 2, upTo: 4)?.mayBeCompaction == expected)
+        }
+    }
+
+    @Test func `a replica of a formerly compacted topic may lack only records that have a key`() {
+        var it = comparison(0..<2, mode: .formerlyCompacted)
+        let keyed = Fingerprint(0, 5, [SharedBytes(utf8: "key"), nil])
+        #expect(it.add([keyed, record(1, "a")], of: 1, upTo: 2) == nil)
+        #expect(it.add([], of: 2, upTo: 2)?.offset == 1)
+    }
+
     @Test func `replica verification distinguishes a null record field from an empty one`() {
-        var it = comparison(0..<1, isCompacted: true)
+        var it = comparison(0..<1, mode: .compacted)
         #expect(it.add([Fingerprint(0, 5, [nil])], of: 1, upTo: 1) == nil)
         #expect(it.add([Fingerprint(0, 5, [SharedBytes.empty])], of: 2, upTo: 1) != nil)
     }
