@@ -83,9 +83,6 @@ extension MetricCatalog {
     public static let corruptSegments = MetricDefinition(
         "martlet_log_damaged_segments", .gauge,
         "Corrupt segments that have not been repaired yet.")
-    public static let differingSegments = MetricDefinition(
-        "martlet_log_differing_segments", .gauge,
-        "Segments with valid checksums whose batches differ from the leader's.")
     public static let setAsideEntries = MetricDefinition(
         "martlet_set_aside_entries", .gauge, labels: ["impact"],
         "Logs or parts of logs that the node has set aside: lost, committed, possibly-committed or no-loss."
@@ -104,7 +101,7 @@ extension MetricCatalog {
         remainingLogs, remainingSegments, journaledCommits, journalRejections, journalLiveBytes,
         maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
         maxCleanTime, cleanings, cleanerBytes,
-        scrubbedBytes, repairedSegments, corruptSegments, differingSegments,
+        scrubbedBytes, repairedSegments, corruptSegments,
         setAsideEntries, setAsideBytes, deletedTopicBytes,
     ]
 }

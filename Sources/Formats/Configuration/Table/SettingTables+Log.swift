@@ -123,7 +123,7 @@ extension SettingTables {
                     + "scrubbing."),
             .double(
                 "log.scrub.io.max.bytes.per.second", 10_485_760, update: .clusterWide,
-                "Martlet only. Maximum read rate of scrubbing, including reads from leaders."),
+                "Martlet only. Maximum read rate of scrubbing."),
             .long(
                 "log.set.aside.retention.ms", 604_800_000, valid: .atLeast(-1),
                 "Martlet only. How long a node keeps records that it removed from a log without a user's "

@@ -61,11 +61,6 @@ public struct SegmentIntegrityScan: Sendable {
     /// is found not to overlap them.
     private var previous: Offset
     private let isSealed: Bool
-    /// The digest of the batches that the current scan step has verified.
-    private var digest = BatchDigest()
-    private var hasAllRecords = true
-    /// The digests of the verified batches, one per step, for comparison with other replicas.
-    public private(set) var rangeDigests: [RangeDigest] = []
     private let logStart: Offset
     /// The corrupt ranges below the log start offset that the scan has skipped.
     private(set) var deletedDamage: [SegmentDamage] = []
@@ -141,17 +136,12 @@ public struct SegmentIntegrityScan: Sendable {
             return corrupt("the file is shorter than the segment's size")
         }
         var scanner = BatchScanner(file, from: position, to: size, window: Self.stepSize)
-        (digest, hasAllRecords) = (BatchDigest(), true)
         while scanner.position - begin < Self.stepSize, let header = try scanner.header() {
-            if header.baseOffset > expected || !header.hasAllRecords { hasAllRecords = false }
             if let failure = try verifyBatch(of: header, &scanner) { return failure }
             scanner.skip(header)
             position = scanner.position
-            digest.add(header)
             computedSpans.append(header)
         }
-        rangeDigests.append(
-            RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
         if let batchError = scanner.batchError { return corrupt("\(batchError)") }
         guard position >= size else { return .inProgress(bytes: position - begin) }
         if let corruption = offsets.checkNoEntriesRemain(at: nextOffset)

@@ -79,7 +79,7 @@ extension LogScrubber {
     ) {
         let partition = replicaManager.partitions[key]
         for start in previous.filter({ !damaged.contains($0) }).map(\.offsets.lowerBound) {
-            findings.remove(.corrupt, from: SegmentKey(key: key, baseOffset: start))
+            findings.remove(SegmentKey(key: key, baseOffset: start))
             partition?.removeCorruptRange(at: start)
         }
         // A damaged offset range is either missing or corrupt. Report only the missing ranges here. A corrupt range is

@@ -17,8 +17,7 @@ extension LogScrubber {
             scrubNext(in: run.directory)
             return
         }
-        let isFirstReport = findings.add(
-            .corrupt, to: segmentKey(of: run), endingAt: run.scan.nextOffset)
+        let isFirstReport = findings.add(segmentKey(of: run), endingAt: run.scan.nextOffset)
         // A missing segment is not logged here, because the event `recordsMissing` reports it.
         if isFirstReport, !run.scan.isMissing {
             logCorruption("segmentCorrupt", run, corruption, corruption.reason)
@@ -148,7 +147,7 @@ extension LogScrubber {
         let partition = run.partition
         switch outcome {
         case .repaired:
-            findings.remove(.corrupt, from: segmentKey(of: run))
+            findings.remove(segmentKey(of: run))
             partition.removeCorruptRange(at: corruption.offset)
             replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)
             reportRepair(of: corruption.path, in: partition)

@@ -11,8 +11,8 @@ internal import Telemetry
 /// A background task that finds and repairs corruption in the logs of one event loop. The scrubber runs only on that
 /// event loop, and performs its disk I/O on the log cleaner threads of each log directory.
 ///
-/// The scrubber rereads inactive segments at a limited rate, one segment at a time in each directory. On a follower, it
-/// also compares the segments with the leader's log. It handles corrupt records as follows:
+/// The scrubber rereads inactive segments at a limited rate, one segment at a time in each directory. It handles
+/// corrupt records as follows:
 ///
 /// - A follower copies the records from its leader.
 /// - A leader first transfers its leadership to an ISR member with an intact log. If the transfer fails, the leader
@@ -32,7 +32,6 @@ final class LogScrubber {
         var repair: SegmentRepair?
         /// The leader epoch in which the repair began.
         var leaderEpoch = LeaderEpoch.none
-        var comparison: SegmentComparison?
 
         init(_ partition: Partition, _ scan: SegmentIntegrityScan, in directory: LogDirectoryHandle)
         {
@@ -62,8 +61,6 @@ final class LogScrubber {
     let gapChecker: GapChecker
     private var rounds: [DirectoryID: ScrubRound] = [:]
     private var runs: [DirectoryID: SegmentScrub] = [:]
-    /// The connections used for segment comparisons, by directory. They stay open until the round ends.
-    private var connections: [DirectoryID: ReplicaConnectionPool] = [:]
     /// The segments in which reads found corruption. The scrubber checks them before it continues its periodic pass.
     private var urgent: [SegmentKey] = []
     /// The maximum number of queued urgent checks. Further corrupt positions wait for the next scrub round.
@@ -190,7 +187,7 @@ final class LogScrubber {
     func scrubNext(in directory: LogDirectoryHandle) {
         runs[directory.id] = nil
         guard !context.isClosed, !directory.isOffline, !directory.isFull else {
-            endRound(in: directory)
+            rounds[directory.id] = nil
             if directory.isFull, !urgent.isEmpty { scheduleRecheck() }
             return
         }
@@ -212,12 +209,7 @@ final class LogScrubber {
             rounds[directory.id]?.partitions.removeLast()
             rounds[directory.id]?.offset = .zero
         }
-        endRound(in: directory)
-    }
-
-    private func endRound(in directory: LogDirectoryHandle) {
         rounds[directory.id] = nil
-        connections.removeValue(forKey: directory.id)?.close()
     }
 
     // MARK: Reading
@@ -248,13 +240,13 @@ final class LogScrubber {
         case .success(.inProgress(let bytes)): throttle(run, after: bytes) { $0.step($1) }
         case .success(.intact(let bytes)):
             clearSuspectedRanges(run)
-            findings.remove(.corrupt, from: segmentKey(of: run))
+            findings.remove(segmentKey(of: run))
             do throws(LogError) {
                 try run.partition.log.segmentVerified(scan)
             } catch {
                 run.partition.storageFailed(error)
             }
-            throttle(run, after: bytes) { $0.compare($1) }
+            throttle(run, after: bytes) { $0.scrubNext(in: $1.directory) }
         case .success(.deleted):
             clearSuspectedRanges(run)
             if run.partition.log.containsSegment(run.scan) {
@@ -286,49 +278,6 @@ final class LogScrubber {
             guard let self, !self.context.isClosed else { return }
             next(self, run)
         }
-    }
-
-    // MARK: Comparing
-
-    private func compare(_ run: SegmentScrub) {
-        let partition = run.partition
-        // Compacted logs are not compared, because each replica compacts independently.
-        guard case .follower(let leader) = partition.role, partition.settings.cleaning == nil,
-            !partition.log.isCompacted(from: run.scan.baseOffset)
-        else { return scrubNext(in: run.directory) }
-        let connections =
-            connections[run.directory.id] ?? ReplicaConnectionPool(replicaManager.context)
-        self.connections[run.directory.id] = connections
-        let comparison = SegmentComparison(
-            partition, run.scan, leader: leader, replicaManager: replicaManager, over: connections
-        ) { [weak self] outcome in
-            self?.handleComparisonResult(run, with: leader, outcome)
-        } throttle: { [weak self] bytes, next in
-            self?.throttle(run, after: bytes) { _, _ in next() }
-        }
-        run.comparison = comparison
-        comparison.step()
-    }
-
-    private func handleComparisonResult(
-        _ run: SegmentScrub, with leader: BrokerID, _ outcome: SegmentComparison.Outcome
-    ) {
-        run.comparison = nil
-        switch outcome {
-        case .same: findings.remove(.differing, from: segmentKey(of: run))
-        case .unknown: break
-        case .differs(let from, let end):
-            guard run.partition.log.containsSegment(run.scan) else { break }
-            guard findings.add(.differing, to: segmentKey(of: run), endingAt: run.scan.nextOffset)
-            else { break }
-            context.node.log.error(
-                "replicasDiffer",
-                [
-                    "partition": run.partition.name, "leader": leader.rawValue,
-                    "from": from.rawValue, "below": end.rawValue,
-                ])
-        }
-        scrubNext(in: run.directory)
     }
 
     func segmentKey(of run: SegmentScrub) -> SegmentKey {

@@ -5,17 +5,14 @@ struct ScrubMetrics {
     private let bytes: Counter
     private let repairs: Counter
     private let segments: Gauge
-    private let different: Gauge
 
     init(registry: Metrics) {
         bytes = registry.counter(MetricCatalog.scrubbedBytes)
         repairs = registry.counter(MetricCatalog.repairedSegments)
         segments = registry.gauge(MetricCatalog.corruptSegments)
-        different = registry.gauge(MetricCatalog.differingSegments)
     }
 
     func read(_ count: Int) { bytes.add(Int64(count)) }
     func recordRepair() { repairs.add(1) }
     func setCorruptSegments(_ count: Int) { segments.set(Int64(count)) }
-    func setDifferingSegments(_ count: Int) { different.set(Int64(count)) }
 }

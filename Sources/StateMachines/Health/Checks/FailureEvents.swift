@@ -41,7 +41,7 @@ package enum FailureEvents {
         logCompactionFailed logEndsBeforeRemoteSegments logOpenFailed lostRecordsReportFailed metadataOlderThanLog \
         peerAuthenticationFailed recordValidationFailed remoteLogMetadataSkipped remoteSegmentDamaged \
         remoteSegmentNotIndexed replicaMoveFailed replicaOpenFailed replicaRenameFailed replicaRestoreFailed \
-        replicaRetentionFailed replicasDiffer responseEncodingFailed schemaRegistryUnavailable \
+        replicaRetentionFailed responseEncodingFailed schemaRegistryUnavailable \
         shareRecordsLost shareStateLoadFailed snapshotOlderThanCommitted snapshotWriteFailed \
         tokenAuthenticationFailed transactionLoadFailed truncationRejected
         """,

@@ -428,32 +428,6 @@ struct SegmentCorruptionTests {
     }
 
     @Test
-    func `comparing replica log digests detects a batch with a different CRC or leader epoch`()
-        throws
-    {
-        let (scan, _) = try damage(written())
-        #expect(scan.rangeDigests.map(\.end) == [10])
-        func walk(_ change: (inout RecordBatchHeader) -> Void) throws -> Range<Offset>? {
-            let other = try written()
-            var walk = DigestComparison(from: 0, marks: scan.rangeDigests)
-            var batches = RecordBatchSequence(
-                try other.log.read(
-                    from: 0, upTo: 10, maxBytes: 1 << 20, minOneBatch: true
-                ).load())
-            while let batch = try batches.next() {
-                var header = batch.header
-                change(&header)
-                if let range = walk.compare(header) { return range }
-            }
-            #expect(walk.isDone)
-            return nil
-        }
-        #expect(try walk { _ in } == nil)
-        #expect(try walk { if $0.baseOffset == 4 { $0.crc ^= 1 } } == 0..<10)
-        #expect(try walk { if $0.baseOffset == 0 { $0.partitionLeaderEpoch = 7 } } == 0..<10)
-    }
-
-    @Test
     func `the integrity scan covers an active segment only after it is rolled and checkpointed`()
         throws
     {

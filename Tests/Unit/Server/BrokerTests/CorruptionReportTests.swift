@@ -52,8 +52,7 @@ struct CorruptionReportTests {
             metrics: ScrubMetrics(registry: partition.context.node.metrics))
         func isNew() -> Bool {
             replica.loop.run(.seconds(2))
-            return findings.add(
-                .differing, to: .init(key: partition.key, baseOffset: 0), endingAt: 2)
+            return findings.add(.init(key: partition.key, baseOffset: 0), endingAt: 2)
         }
         let before = [isNew(), isNew()]
         try resolve(resolution)
