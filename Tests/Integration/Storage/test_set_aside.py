@@ -164,7 +164,18 @@ NO_JOURNAL = {**NO_CHECKPOINTS, "log_journal_bytes": 0}
 
 
 class Recovery(SetAsideCase):
-    def test_a_flipped_bit_in_any_header_field_costs_at_most_that_batch_with_one_replica(self):
+    def follow_advice(self, node, event, topics):
+        """Stops the node, runs the command that the log `event` names for each topic, and starts the node again."""
+        commands = []
+        for topic in topics:
+            advice = rf"{event} partition={topic}-0 .*martlet (storage accept-loss -c FILE --partition {topic}-0)"
+            commands.append(wait(f"{event} of {topic}", lambda: re.search(advice, node.tail(1_000_000))).group(1))
+        self.assertEqual(node.terminate(), 0)
+        output = "".join(run(*command.replace("FILE", node.config).split(), "--yes").stdout for command in commands)
+        restart(node)
+        return output
+
+    def test_the_advised_command_restores_a_flipped_bit_in_any_header_field_with_one_replica(self):
         [node] = self.begin(1, **NO_JOURNAL)
         # The byte positions are in the base offset, length, leader epoch, magic, CRC, attributes, last offset delta,
         # timestamp, producer ID and record count.
@@ -181,14 +192,14 @@ class Recovery(SetAsideCase):
             path, position = batches(node, topic)[index]
             flip(path, position + byte)
         restart(node)
-        for topic, (byte, index) in cases.items():
+        for topic in cases:
+            write(self.bootstrap, topic, [30])
+        wait("the finding", lambda: "[corrupt-records]" in self.admin("status", check=False).stdout)
+        self.assertNotIn("Accepted the loss", self.follow_advice(node, "corruptBatchKept", cases))
+        for topic in cases:
             with self.subTest(topic):
-                write(self.bootstrap, topic, [30])
-                # The broker restores only the base offset, the leader epoch and the magic byte.
-                lost = [] if byte in (0, 6, 13, 16) else [index]
-                self.assertEqual(read(self.bootstrap, topic), [number for number in range(31) if number not in lost])
-        [entry] = entries(node, "byte-45-batch-10")
-        self.assertEqual(exported(node, entry), [10])
+                self.assertEqual(read(self.bootstrap, topic), list(range(31)))
+        wait("a healthy status", lambda: self.admin("status", check=False).returncode == 0)
 
     def test_a_destroyed_header_or_a_flipped_record_bit_costs_only_that_batch_with_one_replica(self):
         [node] = self.begin(1, **NO_JOURNAL)
@@ -202,13 +213,17 @@ class Recovery(SetAsideCase):
         with open(path, "r+b") as file:
             file.seek(position)
             file.write(b"\xa5" * 61)
+        restart(node)
+        self.assertEqual(entries(node, "header") + entries(node, "record"), [])
+        output = self.follow_advice(node, "corruptBatchKept", ["header", "record"])
+        self.assertIn("Accepted the loss of offsets 10 to 10 of header-0.", output)
         for _ in range(2):
-            restart(node)
             for topic in "header", "record":
                 self.assertEqual(read(self.bootstrap, topic), [n for n in range(300) if n != 10])
                 [entry] = entries(node, topic)
                 self.assertEqual((entry["impact"], entry["startOffset"], entry["endOffset"]), ("committed", 10, 11))
             node.kill()
+            restart(node)
 
     def test_a_replica_fetches_a_corrupt_batch_from_the_new_leader_before_it_rejoins_the_isr(self):
         _, damaged, intact = self.begin(3, controllers=1, **NO_JOURNAL)
@@ -223,7 +238,6 @@ class Recovery(SetAsideCase):
         intact.terminate()
         self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
         self.assertRegex(damaged.tail(1000), "(?s)corruptBatchKept.*segmentRepaired")
-        self.assertNotRegex(damaged.tail(1000), "corruptBatchSkipped|batchHeaderRepaired")
 
     def test_corrupt_fields_outside_the_checksum_in_the_last_batches_cost_no_record(self):
         _, damaged, intact = self.begin(3, controllers=1, **NO_JOURNAL)
@@ -244,6 +258,9 @@ class Recovery(SetAsideCase):
         restart(damaged)
         for topic, (replicas, _) in topics.items():
             self.wait_for_isr(topic, replicas.count(":") + 1)
+        self.follow_advice(damaged, "corruptBatchKept", [f"{name}-on-1" for name in cases])
+        for topic, (replicas, _) in topics.items():
+            self.wait_for_isr(topic, replicas.count(":") + 1)
         intact.terminate()
         for topic in topics:
             with self.subTest(topic):
@@ -251,7 +268,7 @@ class Recovery(SetAsideCase):
                 found = read_all(self.bootstrap, topic, 0, timeout=90)
                 self.assertEqual(found, [(number, value(number)) for number in range(11)])
 
-    def test_a_read_triggers_the_repair_of_a_header_below_the_recovery_point_with_one_replica(self):
+    def test_the_advised_command_restores_a_header_that_a_read_has_found_corrupt_with_one_replica(self):
         [node] = self.begin(1)
         self.create("orders", "1")
         write(self.bootstrap, "orders", range(30), 100_000)
@@ -262,8 +279,10 @@ class Recovery(SetAsideCase):
         with open(path, "rb") as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         restart(node)
+        done = self.admin("console-consumer", "--topic", "orders", "--from-beginning", check=False)
+        self.assertIn("CORRUPT_MESSAGE", done.stderr)
+        self.assertIn("correcting offsets 3 to 3", self.follow_advice(node, "segmentRepairFailed", ["orders"]))
         self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
-        self.assertIn("segmentRepaired", node.tail(1000))
 
 
 class ObservedHealth(SetAsideCase):

@@ -32,7 +32,11 @@ struct ClosedLogs {
         guard try !ReadOnlyLog(in: path, on: directory.fileSystem).usesLegacyFormat() else {
             return record(name, history, highWatermark: contents.highWatermarks[name] ?? .zero)
         }
-        var log = try open(name, at: path, history, acceptsLoss: false)
+        var salvage = SalvagePolicy(
+            store: SetAsideStore(in: directory.path, on: directory.fileSystem),
+            highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
+        salvage.reportRemoval = handOver.reportRemoval
+        var log = try open(name, at: path, history, salvage)
         guard log.topicID != nil else {
             log.closeWithoutSync()
             unusableLogs.append((name, path))
@@ -50,8 +54,9 @@ struct ClosedLogs {
             try log.close()
             try directory.forgetRegistration()
             history.wasCleanShutdown = false
-            log = try open(name, at: path, history, acceptsLoss: true)
-            _ = try log.acceptDamage(now: handOver.now)
+            log = try LogSalvage.run(salvage, now: handOver.now) { policy throws(LogError) in
+                try open(name, at: path, history, policy)
+            }.log
         }
         try log.close()
         let closed = LogCheckpointState(
@@ -62,13 +67,8 @@ struct ClosedLogs {
     }
 
     private func open(
-        _ name: TopicPartition, at path: String, _ history: LogCheckpointState, acceptsLoss: Bool
+        _ name: TopicPartition, at path: String, _ history: LogCheckpointState, _ salvage: SalvagePolicy
     ) throws(LogError) -> PartitionLog {
-        var salvage = SalvagePolicy(
-            store: SetAsideStore(in: directory.path, on: directory.fileSystem),
-            highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
-        salvage.acceptsLoss = acceptsLoss
-        salvage.reportRemoval = handOver.reportRemoval
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = handOver.adoptsRemoteSegments
         return try PartitionLog.open(

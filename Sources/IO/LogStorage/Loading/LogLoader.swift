@@ -11,8 +11,7 @@ internal import Records
 /// 4. Remove the other batches. The `RemovalPolicy` decides which of the removed bytes are set aside.
 /// 5. Restore the offsets, the leader epochs and the producer state.
 ///
-/// If a batch is corrupt and no other replica has an intact copy, the loader can repair the batch's header, or write a
-/// placeholder batch in its place. The procedure then starts again.
+/// The loader never changes a batch. Corrupt batches that the log keeps are damaged ranges in its `health`.
 struct LogLoader {
     let log: PartitionLog
     let history: LogCheckpointState
@@ -20,11 +19,6 @@ struct LogLoader {
     let now: Timestamp
     /// Receives the number of segments that remain to be examined.
     let progress: ((Int) -> Void)?
-    /// The offset from which the loader reads and verifies all batches, even in segments that the `RecoveryPlanner`
-    /// would accept without a scan.
-    var rescanOffset: Offset?
-    /// True if the loader may correct corrupt batches. After a correction, the log must be loaded again.
-    var mayCorrect = true
 
     var fileSystem: any FileSystem { log.fileSystem }
     var local: LocalLog { log.local }
@@ -36,16 +30,13 @@ struct LogLoader {
         var scan: SegmentScan
         /// The offset at which the loader began to read the batches, or nil if it opened the segment without a scan.
         var scannedFrom: Offset?
-        var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     }
 
     /// Loads the log from the files with these `names`.
     ///
-    /// If the loader corrects batches or removes segments, the caller must repeat the load with a new `PartitionLog`.
-    ///
-    /// - Returns: The offset from which the repeated load must verify all batches (`rescanOffset`), or nil if the load
-    ///   is complete and need not be repeated.
-    func load(_ names: [String]) throws(LogError) -> Offset? {
+    /// - Returns: False if the loader has completed an interrupted deletion of segments. The caller must then repeat
+    ///   the load with a new `PartitionLog`.
+    func load(_ names: [String]) throws(LogError) -> Bool {
         let contents = try local.manifest.load(
             syncingBy: history.wasCleanShutdown ? .nextCheckpoint : .nextFlush)
         log.recoveryReport.manifestDamage = contents.damage ?? log.recoveryReport.manifestDamage
@@ -53,8 +44,6 @@ struct LogLoader {
         if isManifestLost {
             log.recoveryReport.manifestDamage = contents.damage ?? "the file is missing or empty"
             // Without the manifest, it is unknown whether the partition has other replicas. Assume that it does.
-            // Recovery then does not try to correct corrupt batches itself, and leaves them to be repaired from another
-            // replica.
             local.manifest.edit { $0.hasOtherReplicas = true }
         }
         let files = try removeLeftoverFiles(names)
@@ -72,17 +61,14 @@ struct LogLoader {
         if contents.damage == nil, let end = planner.endOfIncompleteLeftovers(examined.map(\.scan))
         {
             try completeDeletion(below: end, files)
-            return Offset(.max)
+            return false
         }
-        let firstScanned = examined.compactMap(\.scannedFrom).min()
-        if try correctHeaders(examined) { return firstScanned }
         let plan = planner.plan(examined.map(\.scan))
         log.recoveryReport.branches.formUnion(plan.branches)
         if log.configuration.isOnlyCopy { try throwIfRejected(plan, by: planner, examined) }
         try execute(plan, &examined, evidence)
         try restoreState(examined, evidence, recoveryPoint: planner.recoveryPoint)
-        if try skipCorruptBatches() { return firstScanned ?? .zero }
-        return nil
+        return true
     }
 
     /// Returns true if there is evidence that the log's manifest file was synced to disk at some time in the past.
@@ -131,7 +117,7 @@ struct LogLoader {
         if log.partition == .metadata || log.configuration.isOnlyCopy { return .endAtAnyDamage }
         guard let salvage else { return .keep }
         guard salvage.repairsSegments else { return .endAtCorruption }
-        return local.manifest.head.hasOtherReplicas && !salvage.acceptsLoss ? .keep : .keepAll
+        return local.manifest.head.hasOtherReplicas && !salvage.verifiesAllBatches ? .keep : .keepAll
     }
 
     // MARK: Examining the segments
@@ -152,8 +138,8 @@ struct LogLoader {
             return result
         }
         var start = task.scanStart
-        if let rescanOffset, rescanOffset < task.nextSegment ?? Offset(.max) {
-            start = min(start, rescanOffset)
+        if salvage?.verifiesAllBatches == true {
+            start = .zero
         } else if task.isTrusted {
             if try openWithoutScan(segment, task) {
                 result.scan.end = segment.spans.end
@@ -170,9 +156,6 @@ struct LogLoader {
             })
         result.scannedFrom = segment.nextOffset
         result.scan = try scanner.run()
-        result.corrections = scanner.corrections.filter {
-            !$0.patch.isGuess || salvage?.acceptsLoss == true
-        }
         segment.damage = result.scan.damage
         log.recoveryReport.firstCorruption =
             log.recoveryReport.firstCorruption ?? scanner.firstFault

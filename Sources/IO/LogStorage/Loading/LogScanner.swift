@@ -23,9 +23,6 @@ struct LogScanner {
     /// The leader epoch of the last valid batch that the scanner has read.
     private var epoch: LeaderEpoch?
 
-    /// The corrections for corrupt batch headers, each with the offset of the affected batch. The scanner derives a
-    /// correction from the batch's CRC, or from the manifest.
-    private(set) var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     /// A description of the first invalid batch.
     private(set) var firstFault: String?
 
@@ -212,7 +209,7 @@ struct LogScanner {
 
     /// Classifies the damage of a batch that has a valid CRC, but an unexpected base offset or leader epoch. The CRC
     /// does not cover these two fields, so they can be corrupt while the rest of the batch is intact.
-    private mutating func assessMisplaced(
+    private func assessMisplaced(
         _ header: RecordBatchHeader, _ claim: LocatedSpan?
     ) throws(LogError) -> Fault {
         if claim == nil, point.offset >= task.durableEnd, try hasTornBaseOffset(header) {
@@ -222,26 +219,13 @@ struct LogScanner {
         let following = try search.validHeader(at: end)
         let consecutiveEnd = consecutiveEnd(of: header)
         let followingOffset = following?.baseOffset ?? (end == search.end ? sealedEnd : nil)
-        var knownEpoch = claim?.epoch
-        if knownEpoch == nil {
-            switch try assessEpoch(of: header) {
-            case .plausible: break
-            case .corrupt(let original): knownEpoch = original
-            case .stale: return damage(upToEndOf: claim) ?? .remainder(.corrupt)
-            }
+        if claim?.epoch == nil, try assessEpoch(of: header) == .stale {
+            return damage(upToEndOf: claim) ?? .remainder(.corrupt)
         }
         let hasNoGap = claim?.epoch != nil || claim == nil && task.gapEnd == .zero
         if hasNoGap || followingOffset == consecutiveEnd,
             let fault = damage(upTo: end, consecutiveEnd, claim)
         {
-            let bytes = point.position..<end
-            if header.baseOffset != point.offset {
-                correct(BatchHeaderRepair.Patch(bytes, at: Field.baseOffset, point.offset.rawValue))
-            } else if let knownEpoch {
-                correct(
-                    BatchHeaderRepair.Patch(
-                        bytes, at: Field.partitionLeaderEpoch, knownEpoch.rawValue))
-            }
             return fault
         }
         // Treat this batch as a torn write if it follows an offset gap that is missing from the log's manifest file.
@@ -256,22 +240,18 @@ struct LogScanner {
             ?? .remainder(.corrupt)
     }
 
-    private mutating func assessInvalidBytes(_ claim: LocatedSpan?) throws(LogError) -> Fault {
-        let repair = BatchHeaderRepair(
-            search: search, position: point.position, expectedOffset: point.offset)
-        let patch = try repair.patch()
-        if let patch { correct(patch) }
+    private func assessInvalidBytes(_ claim: LocatedSpan?) throws(LogError) -> Fault {
         let claimed = BatchSearch(
             file: search.file, end: min(search.end, claim?.end.position ?? .max))
         let found = try claimed.nextBatch(
             after: point.position, expected: point.offset, minEpoch: epoch ?? .none)
-        let isTorn = try isTornWrite(repair, patch, upTo: found?.position ?? search.end)
+        let isTorn = try isTornWrite(upTo: found?.position ?? search.end)
         if isTorn, claim == nil, point.offset >= task.durableEnd { return .remainder(.tornWrite) }
         if let found, let fault = damage(upTo: found.position, found.header.baseOffset, claim) {
             return fault
         }
         if let fault = damage(upToEndOf: claim) { return fault }
-        if claim == nil, let end = try endOfLastBatch(repair, patch),
+        if claim == nil, let end = try endOfLastBatch(),
             let fault = damage(upTo: search.end, end, nil)
         {
             return fault
@@ -284,23 +264,20 @@ struct LogScanner {
     ///
     /// For a sealed segment, the result is the base offset of the next segment. For the active segment, the result is
     /// derived from the batch's header.
-    private func endOfLastBatch(_ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?)
-        throws(LogError) -> Offset?
-    {
-        if let sealedEnd, patch?.batch.upperBound == search.end { return sealedEnd }
+    private func endOfLastBatch() throws(LogError) -> Offset? {
+        let batch = try CorruptBatch(in: search, at: point.position, upTo: search.end)
+        if let sealedEnd, batch?.passesCRC == true { return sealedEnd }
         guard let header = try search.header(at: point.position),
             point.position + header.sizeInBytes == search.end
         else { return nil }
         if let sealedEnd { return sealedEnd }
         let counted = point.offset + Int64(max(header.recordCount, 0))
-        if try repair.hasFlippedRecordBit() || header.nextOffset == counted {
-            return header.nextOffset
+        if header.nextOffset == counted { return counted }
+        if let byte = batch?.flippedBit?.byte {
+            let isInLastOffset = (Field.lastOffsetDelta..<Field.baseTimestamp).contains(byte)
+            return isInLastOffset ? counted : header.nextOffset
         }
         return [counted, header.nextOffset].contains(task.durableEnd) ? task.durableEnd : nil
-    }
-
-    private mutating func correct(_ patch: BatchHeaderRepair.Patch) {
-        corrections.append((patch, point.offset))
     }
 
     // MARK: Torn writes
@@ -344,26 +321,23 @@ struct LogScanner {
     ///
     /// - True if the batch header is incomplete, or if a disk sector between the batch's start and `end` reads as
     ///   zeros.
-    /// - False if `patch` corrects the batch header.
+    /// - False if the bytes up to `end` pass the CRC check, and zeros have not lowered the base offset.
     /// - True if the header is plausible, but the file ends within the batch.
     /// - False if flipping one bit makes the batch pass its CRC check, which indicates corruption. This test comes late
     ///   because it has false positives (about 1 in 500 for a batch of one megabyte).
     /// - True if part of a sector reads as zeros, as if it was never written.
-    private func isTornWrite(
-        _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
-    ) throws(LogError) -> Bool {
+    private func isTornWrite(upTo end: Int) throws(LogError) -> Bool {
         let start = point.position
         guard let header = try search.headerBytes(at: start) else { return true }
         if try hasZeroedSector(upTo: end) { return true }
-        guard patch == nil else { return false }
+        let isLowered = Offset(header.integer(at: Field.baseOffset)) < point.offset
+        if !isLowered, try CorruptBatch(in: search, at: start, upTo: end)?.passesCRC == true {
+            return false
+        }
         let length: Int32 = header.integer(at: Field.batchLength)
         let batchEnd = start + Int(length) + RecordBatchHeader.lengthPrefix
-        if batchEnd > search.end, Offset(header.integer(at: 0)) >= point.offset,
-            header[Field.magic] == 2
-        {
-            return true
-        }
-        if try repair.hasFlippedRecordBit() { return false }
+        if batchEnd > search.end, !isLowered, header[Field.magic] == 2 { return true }
+        if try CorruptBatch(in: search, at: start)?.hasFlippedBit == true { return false }
         var position = start
         while position < end {
             let sectorEnd = min(end, Self.sectorEnd(after: position))

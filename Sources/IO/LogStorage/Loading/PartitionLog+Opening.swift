@@ -4,10 +4,6 @@ public import Ports
 
 /// Opens a partition log from its directory. `LogLoader` performs the actual loading and recovery.
 extension PartitionLog {
-    /// The maximum number of times that `open` reloads a log. A reload is needed each time that recovery has corrected
-    /// a corrupt batch.
-    private static let correctionRoundsMax = 64
-
     /// Opens the log in `directory`. If the directory does not exist, the first append creates it.
     ///
     /// Blocks on disk I/O. After an unclean shutdown, this method reads all batches above the recovery point.
@@ -19,7 +15,7 @@ extension PartitionLog {
     ///     `directory` and `now`.
     ///   - progress: called with the number of segments that remain to be opened or recovered.
     /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption`, `missingRecords` or `.file`. For other kinds of
-    ///   corruption, the method repairs the log or reports the corruption in the log's `health` property.
+    ///   corruption, the method truncates the log or reports the corruption in the log's `health` property.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
         configuration: LogConfiguration = LogConfiguration(),
@@ -35,8 +31,6 @@ extension PartitionLog {
                     high: UInt64(path.crc32c(0..<path.count)), low: UInt64(bitPattern: now.rawValue)
                 ))
         var report = LogRecoveryReport()
-        var rescanOffset: Offset? = salvage?.acceptsLoss == true ? .zero : nil
-        var rounds = 0
         while true {
             let local = LocalLog(in: directory, id: id, on: fileSystem, now: now)
             let log = PartitionLog(
@@ -47,12 +41,9 @@ extension PartitionLog {
             try log.checkTopicID()
             try log.rejectLegacyFormat(names)
             let loader = LogLoader(
-                log: log, history: history, salvage: salvage, now: now, progress: progress,
-                rescanOffset: rescanOffset, mayCorrect: rounds < correctionRoundsMax)
-            if let offset = try loader.load(names) {
-                (report, rescanOffset, rounds) = (
-                    log.recoveryReport, min(offset, rescanOffset ?? offset), rounds + 1
-                )
+                log: log, history: history, salvage: salvage, now: now, progress: progress)
+            guard try loader.load(names) else {
+                report = log.recoveryReport
                 continue
             }
             // Write the topic id now. Otherwise a recreated topic with the same name would adopt this directory.

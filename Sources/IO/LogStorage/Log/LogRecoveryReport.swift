@@ -9,10 +9,6 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var truncatedBytes = 0
     /// A description of the first invalid data that log recovery found, or nil if it found none.
     public var firstCorruption: String?
-    /// The offsets of the batches whose header was repaired.
-    public var repairedHeaders: [Offset] = []
-    /// The offset ranges whose corrupt batches were replaced with empty batches.
-    public var skippedOffsets: [Range<Offset>] = []
     /// The set-aside entries that recovery created.
     public var setAside: [SetAsideEntry] = []
     /// The number of segments that were removed because they followed a truncation point or an offset gap.

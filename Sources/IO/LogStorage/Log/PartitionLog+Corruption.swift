@@ -59,17 +59,6 @@ extension PartitionLog {
         local.spansChanged(in: segment.offsets)
     }
 
-    /// Updates the log after `scan.repairHeader` has repaired a batch header. The damaged ranges that are now valid are
-    /// removed from `health`, and the producer state is rebuilt. Blocks on disk I/O.
-    public func headerRepaired(_ scan: SegmentIntegrityScan, now: Timestamp) throws(LogError) {
-        guard !isClosed, let segment = segment(of: scan), !segment.damage.isEmpty else { return }
-        for damage in segment.damage
-        where try segment.firstInvalidPoint(from: damage.start, upTo: damage.end.position) == nil {
-            segment.damage.removeAll { $0 == damage }
-        }
-        try restoreProducers(afterRepairing: segment, now: now)
-    }
-
     private func segment(of scan: SegmentIntegrityScan) -> Segment? {
         segments.first {
             $0.baseOffset == scan.baseOffset && $0.nextOffset == scan.nextOffset

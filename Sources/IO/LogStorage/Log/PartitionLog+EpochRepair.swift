@@ -1,3 +1,4 @@
+internal import Bytes
 public import Model
 internal import Ports
 internal import Records
@@ -10,6 +11,9 @@ internal import Records
 /// - The epoch is valid, but the cluster metadata was restored to an earlier state.
 ///
 /// These methods treat an epoch as valid if the manifest file or the leader epoch checkpoint listed it at startup.
+///
+/// This is the only change of a batch header that the broker makes. A replica with such an epoch can neither lead nor
+/// follow, and `martlet storage accept-loss` cannot find the epoch, because the command does not read the metadata.
 extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
@@ -40,12 +44,11 @@ extension PartitionLog {
             from: batches[0].segment, at: batches[0].position, batches[0].header.baseOffset)
         epochs.truncateEnd(at: first.startOffset)
         flushState.epochsChanged += 1
+        let field: SharedBytes = [0, 0, 0, 0]
+        field.overwrite(epoch.rawValue, at: 0)
         for (segment, position, header) in batches {
-            let patch = BatchHeaderRepair.Patch(
-                position..<position + header.sizeInBytes,
-                at: RecordBatchHeader.FieldOffset.partitionLeaderEpoch,
-                epoch.rawValue)
-            try patch.write(to: try segment.file())
+            try segment.overwrite(
+                field, at: position + RecordBatchHeader.FieldOffset.partitionLeaderEpoch)
             epochs.assign(epoch, at: header.baseOffset)
         }
         return true

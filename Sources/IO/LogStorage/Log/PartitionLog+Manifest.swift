@@ -117,8 +117,8 @@ extension PartitionLog {
         if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }
     }
 
-    /// Records in the manifest whether the partition has other replicas. If it has, log recovery does not try to
-    /// correct a corrupt batch, because another replica can supply an intact copy.
+    /// Records in the manifest whether the partition has other replicas. If it has, log recovery truncates corrupt
+    /// batches at the end of the log, because the replica can fetch them again.
     public func setHasOtherReplicas(_ hasOtherReplicas: Bool) throws(LogError) {
         guard local.manifest.head.hasOtherReplicas != hasOtherReplicas else { return }
         local.manifest.edit { $0.hasOtherReplicas = hasOtherReplicas }

@@ -169,14 +169,4 @@ extension PartitionLog {
             try onDisk { () throws(FileError) in try removal?.perform(on: fileSystem) }
         }
     }
-
-    /// Accepts the loss of all missing and corrupt records, and returns their offsets in ascending order. The log must
-    /// have been opened with `SalvagePolicy.acceptsLoss`. Blocks on disk I/O.
-    public func acceptDamage(now: Timestamp) throws(LogError) -> [Range<Offset>] {
-        let lost = recoveryReport.skippedOffsets + health.missingRanges.map(\.offsets)
-        try acceptMissingRecords(now: now)
-        try confirmGaps()
-        if let left = health.damagedRanges.first { throw .missingRecords(left.offsets) }
-        return lost.sorted { $0.lowerBound < $1.lowerBound }
-    }
 }

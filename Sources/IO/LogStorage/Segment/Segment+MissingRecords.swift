@@ -49,9 +49,13 @@ extension Segment {
         if let last, !isWhole || !last.header.hasAllRecords {
             guard try search.validHeader(at: last.position) != nil else { return nil }
         }
-        let repair = BatchHeaderRepair(
-            search: search, position: scanner.position, expectedOffset: reached)
-        guard try repair.isAtEndOrCutOff(scanner.batchError) else { return nil }
+        if !isWhole {
+            // A corrupt length causes the same error as a file that ends within a batch.
+            guard case .truncated? = scanner.batchError,
+                try CorruptBatch(in: search, at: scanner.position, upTo: size)?.passesCRC != true,
+                try search.firstValidBatch(from: scanner.position) == nil
+            else { return nil }
+        }
         return (reached, scanner.position)
     }
 
@@ -63,15 +67,5 @@ extension Segment {
             recordsEnd = knownEnd
         }
         nextOffset = end
-    }
-}
-
-extension BatchHeaderRepair {
-    /// Returns true if the file ends at `position`, or within the batch that starts there. A corrupt length causes the
-    /// same `error`, but gives the result false.
-    func isAtEndOrCutOff(_ error: RecordBatchError?) throws(LogError) -> Bool {
-        guard position < search.end else { return true }
-        guard case .truncated? = error, try patch() == nil else { return false }
-        return try search.firstValidBatch(from: position) == nil
     }
 }

@@ -110,6 +110,24 @@ extension Segment {
         bytesSinceIndexEntry = Int(Int32.max) + 1
     }
 
+    /// Durably overwrites a part of a batch header in the segment file.
+    ///
+    /// If the sync fails, this method writes the original bytes again. The change would otherwise exist only in the page
+    /// cache, where it would hide the corrupt header from the next process.
+    func overwrite(_ bytes: SharedBytes, at position: Int) throws(LogError) {
+        let (file, start) = (try file(), Int64(position))
+        let original = try file.readExactly(at: start, count: bytes.count)
+        try syncing { () throws(FileError) in
+            try file.write([bytes], at: start)
+            do throws(FileError) {
+                try file.sync()
+            } catch {
+                try file.write([original], at: start)
+                throw error
+            }
+        }
+    }
+
     /// Removes everything after `point`, and lets the segment accept appends again. The caller must then update
     /// `spans`.
     func truncate(to point: LogPoint) throws(LogError) {

@@ -37,36 +37,20 @@ public struct SetAsideReader {
                 }
             }
             let search = BatchSearch(file: current.file, end: current.end)
-            if let batch = try correctedBatch(at: current.position, in: search) {
+            let found = try search.nextBatch(after: current.position, expected: nextOffset)
+            let position = found?.position ?? current.end
+            if let batch = try search.restoredBatch(at: current.position, upTo: position) {
                 scanner = BatchScanner(
                     current.file, from: current.position + batch.sizeInBytes, to: current.end,
                     window: LogLimits.scanWindow)
                 nextOffset = batch.nextOffset
                 return batch
             }
-            let found = try search.nextBatch(after: current.position, expected: nextOffset)
-            let position = found?.position ?? current.end
             corruptBytes += position - current.position
             scanner = BatchScanner(
                 current.file, from: position, to: current.end, window: LogLimits.scanWindow)
         }
         return nil
-    }
-
-    /// Returns the batch at `position` if the correction of one flipped bit makes that batch valid.
-    private func correctedBatch(at position: Int, in search: BatchSearch) throws(LogError)
-        -> RecordBatchView?
-    {
-        let repair = BatchHeaderRepair(
-            search: search, position: position, expectedOffset: nextOffset)
-        guard let bytes = try repair.patch()?.correctedBatch(in: search.file) else { return nil }
-        do throws(RecordBatchError) {
-            return try RecordBatchView(bytes)
-        } catch {
-            // `BatchHeaderRepair` has corrected a suspected bit flip in the header, but the batch is still invalid.
-            // Return nil, so that the caller counts the batch's bytes as corrupt.
-            return nil
-        }
     }
 
     private mutating func currentScanner() throws(LogError) -> BatchScanner? {

@@ -1,3 +1,4 @@
+internal import Health
 internal import LogManager
 internal import LogStorage
 internal import Model
@@ -20,20 +21,20 @@ extension LogScrubber {
         let isFirstReport = findings.add(segmentKey(of: run), endingAt: run.scan.nextOffset)
         // A missing segment is not logged here, because the event `recordsMissing` reports it.
         if isFirstReport, !run.scan.isMissing {
-            logCorruption("segmentCorrupt", run, corruption, corruption.reason)
+            context.node.log.error(
+                "segmentCorrupt",
+                [
+                    "partition": partition.name, "file": corruption.path,
+                    "from": corruption.offset.rawValue, "cause": corruption.reason,
+                ])
         }
         guard corruption.isInRecords else {
             return repair(run, corruption, isFirstReport: isFirstReport)
         }
         partition.addCorruptRange(CorruptRange(from: corruption.offset, to: corruption.end))
-        guard partition.assigned.replicas.count > 1 else {
-            return repairHeader(run, corruption, isFirstReport: isFirstReport) { scrubber in
-                scrubber.repair(run, corruption, isFirstReport: isFirstReport)
-            }
-        }
-        guard partition.leader != nil, leadershipTransfers[partition.key] == nil else {
-            return repair(run, corruption, isFirstReport: isFirstReport)
-        }
+        guard partition.assigned.replicas.count > 1, partition.leader != nil,
+            leadershipTransfers[partition.key] == nil
+        else { return repair(run, corruption, isFirstReport: isFirstReport) }
         let transfer = LeadershipTransfer(
             partition, at: corruption.offset, replicaManager: replicaManager
         ) { [weak self] in
@@ -42,47 +43,6 @@ extension LogScrubber {
         }
         leadershipTransfers[partition.key] = transfer
         transfer.begin()
-    }
-
-    /// Tries to correct a corrupt field of a batch header locally, after no other replica could supply the batch. Calls
-    /// `otherwise` if the header cannot be corrected.
-    private func repairHeader(
-        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool,
-        otherwise: @escaping (LogScrubber) -> Void
-    ) {
-        let offsets = corruption.offset..<max(corruption.offset, corruption.end)
-        guard run.partition.decideRemoval(of: offsets, .headerRepair).isPermitted else {
-            return otherwise(self)
-        }
-        let (bound, scan) = (LoopBound((self, run, otherwise), on: context.loop), run.scan)
-        run.partition.runOnCleanerThread {
-            let result = Result { () throws(LogError) in try scan.repairHeader() }
-            bound.post { scrubber, run, otherwise in
-                guard !scrubber.context.isClosed else { return }
-                let partition = run.partition
-                do throws(LogError) {
-                    guard try result.get() else { return otherwise(scrubber) }
-                    try partition.log.headerRepaired(scan, now: scrubber.context.loop.wallTime)
-                    partition.log.highWatermarkAdvanced(to: partition.highWatermark)
-                    scrubber.finishRepair(run, corruption, .repaired, isFirstReport: isFirstReport)
-                } catch {
-                    if !error.isNotFound { partition.storageFailed(error) }
-                    otherwise(scrubber)
-                }
-            }
-        }
-    }
-
-    private func logCorruption(
-        _ event: StaticString, _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
-        _ cause: String
-    ) {
-        context.node.log.error(
-            "\(event)",
-            [
-                "partition": run.partition.name, "file": corruption.path,
-                "from": corruption.offset.rawValue, "cause": cause,
-            ])
     }
 
     private func repair(
@@ -107,7 +67,7 @@ extension LogScrubber {
             // repair should finish quickly.
             let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
                 [weak self] outcome in
-                self?.repairEnded(run, corruption, outcome, isFirstReport: isFirstReport)
+                self?.finishRepair(run, corruption, outcome, isFirstReport: isFirstReport)
             }
             run.repair = repair
             repair.step()
@@ -115,26 +75,6 @@ extension LogScrubber {
             finishRepair(
                 run, corruption, .failed(error.description, mismatch: nil),
                 isFirstReport: isFirstReport)
-        }
-    }
-
-    /// Handles the outcome of an attempt to repair a corrupt batch with data from other replicas.
-    ///
-    /// If the attempt has failed, the method falls back to correcting the batch's header locally. This fallback applies
-    /// only to corruption that was found during log recovery.
-    private func repairEnded(
-        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
-        _ outcome: SegmentRepair.Outcome,
-        isFirstReport: Bool
-    ) {
-        let isKnown = run.partition.log.health.damagedRanges.contains {
-            $0.cause == .corrupt && $0.offsets.contains(corruption.offset)
-        }
-        guard case .failed = outcome, isKnown, !run.partition.isOffline else {
-            return finishRepair(run, corruption, outcome, isFirstReport: isFirstReport)
-        }
-        repairHeader(run, corruption, isFirstReport: isFirstReport) { scrubber in
-            scrubber.finishRepair(run, corruption, outcome, isFirstReport: isFirstReport)
         }
     }
 
@@ -158,7 +98,15 @@ extension LogScrubber {
                     "repairCopiesLog", ["partition": partition.name, "file": corruption.path])
                 break
             }
-            if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }
+            if isFirstReport {
+                context.node.log.error(
+                    "segmentRepairFailed",
+                    [
+                        "partition": partition.name, "file": corruption.path,
+                        "from": corruption.offset.rawValue, "cause": cause,
+                        "remedy": Remedy.forDamagedRecords(of: partition.name, on: nil).text,
+                    ])
+            }
             partition.markUnrepaired(at: corruption.offset)
             // The leader changed during the repair, so another attempt may succeed.
             if run.leaderEpoch != partition.assigned.leaderEpoch {

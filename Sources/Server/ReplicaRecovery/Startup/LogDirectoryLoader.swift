@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import LogManager
 internal import LogStorage
 internal import Model
@@ -159,17 +160,9 @@ final class LogDirectoryLoader: Sendable {
         for range in opened.health.damagedRanges where range.cause == .corrupt {
             log.warn(
                 "corruptBatchKept",
-                ["partition": name, "offset": range.offsets.lowerBound.rawValue])
-        }
-        for offset in opening.repairedHeaders {
-            log.warn("batchHeaderRepaired", ["partition": name, "offset": offset.rawValue])
-        }
-        for offsets in opening.skippedOffsets {
-            log.warn(
-                "corruptBatchSkipped",
                 [
-                    "partition": name, "from": offsets.lowerBound.rawValue,
-                    "below": offsets.upperBound.rawValue,
+                    "partition": name, "offset": range.offsets.lowerBound.rawValue,
+                    "remedy": Remedy.forDamagedRecords(of: name, on: nil).text,
                 ])
         }
         for entry in opening.setAside { log.recordsSetAside(entry) }

@@ -7,9 +7,7 @@ public struct EpochNeighbors: Sendable {
     /// The assessment of one batch's leader epoch.
     public enum Verdict: Hashable, Sendable {
         case plausible
-        /// The batch's leader epoch is corrupt. `original` is the presumed correct epoch: the epoch of the preceding
-        /// batch, or else the epoch of the next batch.
-        case corrupt(original: LeaderEpoch)
+        case corrupt
         /// The batch was removed by a truncation, but a power failure has left it in the file, after newer batches.
         ///
         /// Recovery recognizes this case when the leader epoch decreases at this batch and is still too low in the next
@@ -40,9 +38,9 @@ public struct EpochNeighbors: Sendable {
     public func verdict(on epoch: LeaderEpoch) -> Verdict {
         let next = following.first
         if let previous, epoch < previous {
-            return next ?? previous >= previous ? corrupt : .stale
+            return next ?? previous >= previous ? .corrupt : .stale
         }
-        guard epoch >= .none else { return corrupt }
+        guard epoch >= .none else { return .corrupt }
         guard let next, next != epoch else { return .plausible }
         if next > epoch {
             // The next batch has a higher leader epoch. Normally this means that a new leader was elected, but
@@ -50,14 +48,12 @@ public struct EpochNeighbors: Sendable {
             //
             // If the previous batch's epoch is unknown, look up this batch in the leader epoch checkpoint. If the
             // checkpoint has the next batch's epoch for this batch, then the epoch in this batch's header is corrupt.
-            return previous == nil && checkpointed == next ? corrupt : .plausible
+            return previous == nil && checkpointed == next ? .corrupt : .plausible
         }
         // The next batch has a lower leader epoch than this batch, but epochs never decrease. Corruption has therefore
         // either raised the epoch of this batch or lowered the epoch of the next batch.
         let isConfirmed =
             checkpointed == epoch || previous ?? next > next || following.dropFirst().first == epoch
-        return isConfirmed ? .plausible : corrupt
+        return isConfirmed ? .plausible : .corrupt
     }
-
-    private var corrupt: Verdict { .corrupt(original: previous ?? following.first ?? .none) }
 }

@@ -85,8 +85,8 @@ struct AcceptLossCommand {
         host.output.line("Martlet can start, but Apache Kafka cannot start yet. \(problem)")
     }
 
-    /// Verifies the partition's whole log, and permanently gives up the records that are missing or corrupt, so that
-    /// the log no longer counts as damaged. Returns the offset ranges of the lost records.
+    /// Verifies the partition's whole log, restores corrupt batch headers, and permanently gives up the records that
+    /// are missing or corrupt. Returns the offset ranges of the lost records.
     private func acceptLoss(of partition: TopicPartition, in directory: LogDirectory)
         throws(LogError) -> [Range<Offset>]
     {
@@ -100,16 +100,16 @@ struct AcceptLossCommand {
             cleanedUpTo: try checkpointed(.cleaner))
         var salvage = SalvagePolicy(
             store: SetAsideStore(in: directory.path, on: host.fileSystem), repairsSegments: true)
-        salvage.acceptsLoss = true
         salvage.reportRemoval = { host.output.line("\($0)") }
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = node.settings.isTieredStorageEnabled
         let now = SystemClock.wall()
-        let log = try PartitionLog.open(
-            partition, topicID: nil, in: directory.path(of: partition),
-            configuration: configuration,
-            history: history, salvage: salvage, on: host.fileSystem, now: now)
-        let lost = try log.acceptDamage(now: now)
+        let (log, lost) = try LogSalvage.run(salvage, now: now) { policy throws(LogError) in
+            try PartitionLog.open(
+                partition, topicID: nil, in: directory.path(of: partition),
+                configuration: configuration, history: history, salvage: policy,
+                on: host.fileSystem, now: now)
+        }
         try log.close()
         return lost
     }

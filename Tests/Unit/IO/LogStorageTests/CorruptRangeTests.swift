@@ -33,10 +33,9 @@ struct CorruptRangeTests {
         test.system.write(bytes, to: path)
     }
 
-    private func restart(_ test: inout TestLog, acceptsLoss: Bool = false) throws {
-        var salvage = SalvagePolicy(
+    private func restart(_ test: inout TestLog) throws {
+        let salvage = SalvagePolicy(
             store: SetAsideStore(in: "/data", on: test.system), repairsSegments: true)
-        salvage.acceptsLoss = acceptsLoss
         test.system.crash(keepEverything: true)
         test.log = try PartitionLog.open(
             TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory, history: test.saved,
@@ -106,7 +105,7 @@ struct CorruptRangeTests {
         }
     }
 
-    /// With a lower recovery point, the next startup would replace the batch without an operator's confirmation.
+    /// No repair can follow, so a lower recovery point would only make every startup read more of the log.
     @Test func `a corrupt batch does not lower the recovery point of a log without other replicas`()
         throws
     {
@@ -152,15 +151,9 @@ struct CorruptRangeTests {
         var test = try written()
         try destroyMarker(test)
         test.system.stepsUntilCrash = steps
-        let crashing = test.system
-        var salvage = SalvagePolicy(
-            store: SetAsideStore(in: "/data", on: crashing), repairsSegments: true)
-        salvage.acceptsLoss = true
-        _ = try? PartitionLog.open(
-            TestLog.partition, topicID: nil, in: TestLog.directory, salvage: salvage, on: crashing,
-            now: 0)
+        _ = try? test.acceptLoss(test.saved)
         try restart(&test)
-        if !test.log.health.isWhole { try restart(&test, acceptsLoss: true) }
+        if !test.log.health.isWhole { try test.acceptLoss(test.saved) }
         #expect(
             try test.log.health.isWhole && aborted(test) == [1...3] && test.readAll().count == 7)
         #expect(test.log.tombstoneRemovalEnd >= 4)

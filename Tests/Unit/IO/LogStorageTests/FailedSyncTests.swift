@@ -127,7 +127,7 @@ struct FailedSyncTests {
         #expect(test.log.logEndOffset == 3)
     }
 
-    @Test func `a header repair whose sync has failed is repeated after a restart`() throws {
+    @Test func `the offline repair of a header can be repeated after its sync has failed`() throws {
         var test = try TestLog()
         for value in 0..<3 { try test.append([value]) }
         try test.checkpoint()
@@ -136,12 +136,10 @@ struct FailedSyncTests {
         var corrupt = intact
         corrupt[try test.log.active.position(of: 1) + RecordBatchHeader.FieldOffset.magic] ^= 1
         test.system.write(corrupt, to: path)
-        func repairHeader() throws -> Bool {
-            try SegmentIntegrityScan(test.log.active, isSealed: false, epochs: test.log.epochs)
-                .repairHeader()
-        }
-        failSync(of: ".log", on: test.system) { _ = try repairHeader() }
-        #expect(try repairHeader())
+        var copy = test
+        failSync(of: ".log", on: test.system) { try copy.acceptLoss(copy.saved) }
+        #expect(test.system.contents(path) == corrupt)
+        #expect(try test.acceptLoss(test.saved).isEmpty)
         test.system.crash()
         #expect(test.system.contents(path) == intact)
     }

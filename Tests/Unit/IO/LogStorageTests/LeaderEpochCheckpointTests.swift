@@ -14,7 +14,7 @@ struct LeaderEpochCheckpointTests {
         for length in 0..<whole.count {
             test.system.write(Array(whole.prefix(length)), to: name)
             try test.crashAndStart(keepEverything: true)
-            #expect(test.log.recoveryReport.repairedHeaders.isEmpty, "length \(length)")
+            #expect(test.log.health.damagedRanges.isEmpty, "length \(length)")
             #expect(test.log.endOffset(of: 0).offset == 20, "length \(length)")
         }
     }

@@ -142,7 +142,7 @@ struct RecoveryPropertyTests {
     }
 
     @Test(arguments: [Damage.flippedBaseOffset, .flippedLeaderEpoch], 0..<15)
-    func `a log without another replica restores a header field from its consecutive span`(
+    func `a log without another replica keeps a corrupt header until the offline repair restores it`(
         damage: Damage, seed: Int
     ) throws {
         var history = try syncedHistory(seed: seed, hasOtherReplicas: false)
@@ -154,6 +154,8 @@ struct RecoveryPropertyTests {
             $0.system.crash(keepEverything: true)
         }
         try history.open(history.test.saved)
+        #expect(history.log.health.damagedRanges.count == 1)
+        #expect(try history.test.acceptLoss(history.test.saved).isEmpty)
         #expect(try history.log.health.isWhole && history.test.readAll() == batches)
     }
 

@@ -109,6 +109,21 @@ struct TestLog {
         log = try Self.open(system, configuration, saved)
     }
 
+    /// Reopens the log as `martlet storage accept-loss` does, and returns the offsets of the lost records.
+    @discardableResult
+    mutating func acceptLoss(_ history: LogCheckpointState) throws -> [Range<Offset>] {
+        let policy = SalvagePolicy(
+            store: SetAsideStore(in: "/data", on: system), repairsSegments: true)
+        let result = try LogSalvage.run(policy, now: 1000) { policy throws(LogError) in
+            try PartitionLog.open(
+                Self.partition, topicID: Self.topicID, in: Self.directory,
+                configuration: configuration, history: history, salvage: policy, on: system,
+                now: 1000)
+        }
+        log = result.log
+        return result.lost
+    }
+
     /// Removes the manifest, as Apache Kafka does when it loads the log.
     func removeManifest() throws {
         try system.remove(Self.manifestPath)

@@ -55,12 +55,15 @@ private final class SetAsideLog {
         on files: SimulatedFileSystem, _ history: LogCheckpointState = .init(),
         acceptsLoss: Bool = false
     ) throws -> PartitionLog {
-        var salvage = SalvagePolicy(
+        let salvage = SalvagePolicy(
             store: SetAsideStore(in: "/data", on: files), repairsSegments: true)
-        salvage.acceptsLoss = acceptsLoss
-        return try PartitionLog.open(
-            TopicPartition("orders", 0), topicID: TopicID(UUID(high: 7, low: 9)), in: directory,
-            history: history, salvage: salvage, on: files, now: Timestamp(2000))
+        func open(_ policy: SalvagePolicy) throws(LogError) -> PartitionLog {
+            try PartitionLog.open(
+                TopicPartition("orders", 0), topicID: TopicID(UUID(high: 7, low: 9)), in: directory,
+                history: history, salvage: policy, on: files, now: Timestamp(2000))
+        }
+        guard acceptsLoss else { return try open(salvage) }
+        return try LogSalvage.run(salvage, now: Timestamp(2000), open: open).log
     }
 
     /// Opens the log in a new process, by default without a recovery point.
@@ -189,34 +192,67 @@ struct SetAsideStorageTests {
         }
     }
 
-    /// The bytes are in the length, the CRC and the producer ID.
-    @Test(arguments: [11, 18, 45])
-    func `the broker sets a batch with a flipped bit aside, and the export corrects that bit`(
-        byte: Int
+    /// The bytes are in the base offset, the length, the leader epoch, the magic byte, the CRC, the last offset delta
+    /// and the producer ID.
+    @Test(arguments: [0, 7, 11, 15, 16, 18, 26, 45], [5, 7, 11])
+    func `the broker keeps a batch with a corrupt header unchanged, and appends after it`(
+        byte: Int, index: Int
     ) throws {
         let test = try SetAsideLog()
+        test.flipBit(2, ofByte: byte, inBatches: [index])
+        let (corrupt, start) = (test.contents, Offset(Int64(index) * 2))
+        for _ in 0..<2 {
+            try test.restart()
+            #expect(test.log.health.damagedRanges.map(\.offsets) == [start..<start + 2])
+            #expect(try test.contents == corrupt && test.store.entries().isEmpty)
+        }
+        var batch = try SetAsideLog.batch([SharedBytes(utf8: "x")])
+        _ = try test.log.append(&batch, epoch: LeaderEpoch(2), now: Timestamp(1000))
+        try test.log.close()
+        try test.restart(acceptsLoss: true)
+        #expect(try test.log.health.isWhole && test.offsets() == all + [24])
+    }
+
+    /// The bytes are in the length, the magic byte, the CRC and the producer ID.
+    @Test(arguments: [11, 16, 18, 45])
+    func `the export of set-aside records corrects a flipped bit in a batch header`(byte: Int) throws
+    {
+        let test = try SetAsideLog()
         test.flipBit(2, ofByte: byte, inBatches: [5])
+        #expect(try test.offsets() == all)
+    }
+
+    /// Without a manifest, only the neighboring batches and the CRC show the original header.
+    @Test(arguments: [(0, 7), (6, 0), (8, 2), (11, 2), (13, 0), (16, 0), (18, 0), (26, 2), (45, 0)])
+    func `offline recovery restores a header that no manifest describes`(byte: Int, bit: Int) throws
+    {
+        let test = try SetAsideLog()
+        let original = test.contents
+        test.removeManifest()
+        test.flipBit(bit, ofByte: byte, inBatches: [9])
         try test.restart()
-        #expect(try test.offsets() == all.filter { $0 / 2 != 5 })
-        #expect(try test.setAsideOffsets() == [10, 11])
+        #expect(test.log.logEndOffset == Offset(24) && !test.log.health.isWhole)
+        try test.restart(acceptsLoss: true)
+        #expect(test.contents == original && test.log.health.isWhole)
     }
 
     /// Bytes 2 and 5 are in the base offset, and byte 13 is in the leader epoch.
     @Test(arguments: [2, 5, 7, 13], [[0, 1], [1, 2], [2, 3], [8, 9, 10], [10, 11], [11]])
-    func `recovery repairs the same flipped bit in adjacent batch headers`(
+    func `offline recovery repairs the same flipped bit in adjacent batch headers`(
         byte: Int, indexes: [Int]
     ) throws {
         let test = try SetAsideLog()
         let original = test.contents
         test.flipBit(6, ofByte: byte, inBatches: indexes)
         try test.restart(
-            LogCheckpointState(recoveryPoint: byte == 13 && indexes == [2, 3] ? Offset(8) : .zero))
+            LogCheckpointState(recoveryPoint: byte == 13 && indexes == [2, 3] ? Offset(8) : .zero),
+            acceptsLoss: true)
         #expect(test.contents == original)
         #expect(test.log.logEndOffset == Offset(24) && test.log.latestEpoch == LeaderEpoch(2))
     }
 
     @Test(arguments: [true, false])
-    func `recovery repairs a slightly raised base offset in the last batch`(isCleanShutdown: Bool)
+    func `a slightly raised base offset in the last batch does not move the log end offset`(isCleanShutdown: Bool)
         throws
     {
         let test = try SetAsideLog()
@@ -224,6 +260,8 @@ struct SetAsideStorageTests {
         try test.overwrite([25], at: 7, ofBatch: 11)
         try test.restart(
             LogCheckpointState(wasCleanShutdown: isCleanShutdown, recoveryPoint: Offset(24)))
+        #expect(test.log.logEndOffset == Offset(24) && !test.log.health.isWhole)
+        try test.restart(acceptsLoss: true)
         #expect(try test.offsets() == all && test.log.logEndOffset == Offset(24))
     }
 
@@ -288,10 +326,11 @@ struct SetAsideStorageTests {
             test.disk.flipBit(
                 1, ofByte: test.places[index].bytes.lowerBound + 1500, in: test.places[index].path))
         try test.restart()
+        let start = Offset(Int64(index) * 2)
+        #expect(test.log.health.damagedRanges.map(\.offsets) == [start..<start + 2])
+        try test.restart(acceptsLoss: true)
         #expect(try test.offsets() == all.filter { $0 / 2 != Int64(index) })
-        #expect(test.log.logEndOffset == Offset(24))
-        #expect(test.log.loss?.unreliableOffset == Offset(Int64(index) * 2))
-        #expect(test.log.health.isIncomplete)
+        #expect(test.log.logEndOffset == Offset(24) && test.log.health.isWhole)
         let entry = try #require(try test.store.entries().first).entry
         #expect(entry.impact == .committed)
         #expect(try test.store.size(of: entry) == Int64(test.places[index].bytes.count))
@@ -307,7 +346,7 @@ struct SetAsideStorageTests {
         }
         let test = try SetAsideLog { embedded[$0] }
         try test.overwrite([UInt8](repeating: 0x5a, count: 40), at: 0, ofBatch: index)
-        try test.restart()
+        try test.restart(acceptsLoss: true)
         #expect(try test.offsets() == all.filter { $0 / 2 != Int64(index) })
     }
 
@@ -345,18 +384,19 @@ struct SetAsideStorageTests {
         #expect(try test.store.entries().isEmpty)
     }
 
-    @Test(arguments: 1..<40)
-    func `a power loss at any step of skipping a corrupt batch costs only that batch`(steps: Int)
+    @Test(arguments: 1..<120)
+    func `a power loss at any step of replacing a corrupt batch costs only that batch`(steps: Int)
         throws
     {
         let test = try SetAsideLog(seed: UInt64(steps))
         try test.overwrite([UInt8](repeating: 0x5a, count: 40), at: 0, ofBatch: 5)
         test.disk.losePower(afterOperations: steps) { [unowned test] in test.process.end() }
-        do { try test.restart() } catch { #expect(!test.process.isAlive) }
+        do { try test.restart(acceptsLoss: true) } catch { #expect(!test.process.isAlive) }
+        if steps == 119 { #expect(test.process.isAlive, "the steps must cover the whole command") }
         test.disk.losePower()
-        try test.restart()
-        #expect(try test.offsets() == all.filter { $0 / 2 != 5 })
-        #expect(test.log.loss?.unreliableOffset == Offset(10))
+        try test.restart(acceptsLoss: true)
+        #expect(try test.offsets() == all.filter { $0 / 2 != 5 } && test.log.health.isWhole)
+        #expect(try test.store.entries().first?.entry.offsets == Offset(10)..<Offset(12))
     }
 
     @Test(arguments: [true, false])

@@ -24,14 +24,14 @@ struct EpochNeighborsTests {
     @Test func `the batch whose leader epoch breaks the order is the corrupt batch`() {
         let table: [([Int32], [Int: Verdict])] = [
             ([-1, 0, 0, 2, 7], [:]),
-            ([1, 1, 9, 1, 1], [2: .corrupt(original: 1)]),
-            ([.min + 1, 1], [0: .corrupt(original: 1)]),
-            ([.min + 1], [0: .corrupt(original: -1)]),
-            ([9, 1, 1], [0: .corrupt(original: 1)]),
-            ([1, 10, 2, 2], [1: .corrupt(original: 1)]),
-            ([1, 3, 1, 3], [2: .corrupt(original: 3)]),
-            ([3, 3, 0, 4], [2: .corrupt(original: 3)]),
-            ([3, 3, 1], [2: .corrupt(original: 3)]),
+            ([1, 1, 9, 1, 1], [2: .corrupt]),
+            ([.min + 1, 1], [0: .corrupt]),
+            ([.min + 1], [0: .corrupt]),
+            ([9, 1, 1], [0: .corrupt]),
+            ([1, 10, 2, 2], [1: .corrupt]),
+            ([1, 3, 1, 3], [2: .corrupt]),
+            ([3, 3, 0, 4], [2: .corrupt]),
+            ([3, 3, 1], [2: .corrupt]),
             ([1, 2, 2, 1, 1], [3: .stale]),
         ]
         for (epochs, finding) in table { #expect(firstFinding(in: epochs) == finding, "\(epochs)") }
@@ -40,9 +40,9 @@ struct EpochNeighborsTests {
     @Test
     func `the leader epoch checkpoint decides between two batches that contradict each other`() {
         let table: [([Int32], Int32, [Int: Verdict])] = [
-            ([3, 1], 3, [1: .corrupt(original: 3)]),
-            ([3, 1], 1, [0: .corrupt(original: 1)]),
-            ([1, 3], 3, [0: .corrupt(original: 3)]),
+            ([3, 1], 3, [1: .corrupt]),
+            ([3, 1], 1, [0: .corrupt]),
+            ([1, 3], 3, [0: .corrupt]),
             ([1, 3], 1, [:]),
             ([1, 3], 2, [:]),
         ]

@@ -1,0 +1,87 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import Records
+
+/// A copy of invalid bytes that are presumed to be exactly one batch. Its CRC shows what kind of damage the bytes have.
+///
+/// The broker uses this type only to distinguish corruption from a torn write, because a torn write ends the log. Only
+/// the offline commands restore a batch.
+struct CorruptBatch {
+    private typealias Field = RecordBatchHeader.FieldOffset
+
+    /// The number of leading bytes of a batch in which a bit is restored. They include a whole transaction marker.
+    /// Random damage looks like one flipped bit in this range with a probability below one in a million. In the
+    /// megabyte of a large batch, that probability would be one in 250.
+    static let restorableBytes = 128
+    /// The size of the largest batch that is examined.
+    private static let sizeMax = 256 << 20
+    /// The CRC-32C polynomial in reflected bit order.
+    private static let polynomial: UInt32 = 0x82f6_3b78
+
+    private let bytes: SharedBytes
+    /// The bits in which the stored CRC differs from the computed CRC.
+    private let syndrome: UInt32
+
+    /// Reads the bytes of `search` from `position` to `end`. If `end` is nil, the batch's length field gives the end.
+    /// Returns nil if no batch can have that size.
+    init?(in search: BatchSearch, at position: Int, upTo end: Int? = nil) throws(LogError) {
+        guard let header = try search.headerBytes(at: position) else { return nil }
+        let length: Int32 = header.integer(at: Field.batchLength)
+        let size = end.map { $0 - position } ?? Int(length) + RecordBatchHeader.lengthPrefix
+        guard size >= RecordBatchHeader.size, size <= min(search.end - position, Self.sizeMax)
+        else { return nil }
+        bytes = try search.file.readExactly(at: Int64(position), count: size)
+        syndrome = bytes.integer(at: Field.crc) ^ bytes.crc32c(Field.attributes..<size)
+    }
+
+    /// True if the damage is limited to the fields that the CRC does not cover: the base offset, the length, the leader
+    /// epoch and the magic byte.
+    var passesCRC: Bool { syndrome == 0 }
+
+    /// The bit whose inversion makes the CRC match. A CRC is linear, so the syndrome of a flipped bit depends only on
+    /// the bit's distance from the end of the batch.
+    var flippedBit: (byte: Int, mask: UInt8)? {
+        guard syndrome.nonzeroBitCount > 1 else {
+            let bit = syndrome.trailingZeroBitCount
+            return passesCRC ? nil : (Field.attributes - 1 - bit / 8, 1 << UInt8(bit % 8))
+        }
+        var candidate = Self.polynomial
+        for bit in (Field.attributes * 8..<bytes.count * 8).reversed() {
+            if candidate == syndrome { return (bit / 8, 1 << UInt8(bit % 8)) }
+            candidate = (candidate >> 1) ^ (candidate & 1 == 0 ? 0 : Self.polynomial)
+        }
+        return nil
+    }
+
+    /// True if the CRC points to one flipped bit in a byte that is not zero. An unwritten sector reads as zeros, so it
+    /// cannot be the cause.
+    var hasFlippedBit: Bool { flippedBit.map { bytes[$0.byte] != 0 } ?? false }
+
+    /// Returns a valid batch with the same records, or nil if the records are damaged. The batch has the right length
+    /// and magic byte, but its base offset and its leader epoch may be wrong.
+    func restored() -> RecordBatchView? {
+        let copy = SharedBytes(bytes.array)
+        if !passesCRC {
+            guard let (byte, mask) = flippedBit, byte < Self.restorableBytes else { return nil }
+            copy.overwrite(copy[byte] ^ mask, at: byte)
+        }
+        copy.overwrite(copy[Field.baseOffset] & 0x7f, at: Field.baseOffset)
+        copy.overwrite(Int32(copy.count - RecordBatchHeader.lengthPrefix), at: Field.batchLength)
+        copy.overwrite(UInt8(2), at: Field.magic)
+        do throws(RecordBatchError) {
+            return try RecordBatchView(copy)
+        } catch {
+            // The match of the CRC was a coincidence.
+            return nil
+        }
+    }
+}
+
+extension BatchSearch {
+    /// Restores the batch at `position`, which ends where its length field says or else at `end`.
+    func restoredBatch(at position: Int, upTo end: Int) throws(LogError) -> RecordBatchView? {
+        if let batch = try CorruptBatch(in: self, at: position)?.restored() { return batch }
+        return try CorruptBatch(in: self, at: position, upTo: end)?.restored()
+    }
+}
