@@ -44,7 +44,7 @@ package struct CompactionBatchFilter {
 
         /// Returns true if `batch`, which belongs to this producer, carries the producer's last sequence number, or its
         /// epoch if only a transaction marker is known.
-        package func isStored(in batch: RecordBatchHeader) -> Bool {
+        fileprivate func isStored(in batch: RecordBatchHeader) -> Bool {
             guard let lastDataOffset else { return batch.isControl && batch.producerEpoch == epoch }
             return batch.lastOffset == lastDataOffset
         }
@@ -61,6 +61,23 @@ package struct CompactionBatchFilter {
         self.end = end
     }
 
+    /// Returns true if compaction retains the batch even without records, because the batch is the last batch of its
+    /// producer or of the compaction round.
+    ///
+    /// - Parameters:
+    ///   - producer: The last record of the batch's producer, or nil if that producer is not active.
+    ///   - end: The exclusive end offset of the compaction round.
+    package static func mustRetain(
+        _ batch: RecordBatchHeader, of producer: LastProducerRecord?, inRoundEndingAt end: Offset
+    ) -> Bool {
+        producer?.isStored(in: batch) == true || batch.nextOffset == end
+    }
+
+    /// Returns true if compaction may remove the batch's tombstones or its transaction marker (KIP-534).
+    package func isPastHorizon(_ batch: RecordBatchHeader) -> Bool {
+        batch.deleteHorizon.map { $0 <= now } ?? false
+    }
+
     package func decision(
         on batch: RecordBatchView, _ transactions: inout CleanedTransactionMetadata
     ) throws(RecordBatchError) -> Decision {
@@ -69,10 +86,9 @@ package struct CompactionBatchFilter {
             header.isControl
             ? transactions.onBatchRead(control: header, marker: try batch.endTransactionMarker())
             : transactions.onBatchRead(header)
-        let isPastHorizon = header.deleteHorizon.map { $0 <= now } ?? false
-        let dropsRecords = isFinished && (!header.isControl || isPastHorizon)
-        let mustRetainBatch =
-            producers[header.producerID]?.isStored(in: header) == true || header.nextOffset == end
+        let dropsRecords = isFinished && (!header.isControl || isPastHorizon(header))
+        let mustRetainBatch = Self.mustRetain(
+            header, of: producers[header.producerID], inRoundEndingAt: end)
         guard mustRetainBatch || !dropsRecords else { return .discarded }
 
         var retained: [Record] = []
@@ -101,8 +117,7 @@ package struct CompactionBatchFilter {
         guard record.offset <= map.latestOffset else { return true }
         guard let key = record.key else { return false }
         if let newest = map.offset(of: key), record.offset < newest { return false }
-        guard record.value == nil, let horizon = batch.deleteHorizon else { return true }
-        return now < horizon
+        return record.value != nil || !isPastHorizon(batch)
     }
 
     /// Builds a batch that contains only `records` and keeps the original offset range and compression codec.

@@ -41,30 +41,6 @@ public struct LogRebuild: Sendable {
 
     public init() {}
 
-    /// Checks the batches that a follower has fetched for offset gaps, which the leader's compaction may have caused. A
-    /// batch has a gap if offsets are missing within the batch or directly before it.
-    ///
-    /// - Parameters:
-    ///   - batches: The offsets and the number of records of each fetched batch.
-    ///   - logEnd: The follower's log end offset before the append.
-    ///   - limit: Gaps at or above this offset are ignored, because the leader's compaction has not caused them.
-    /// - Returns: The end offset of the last batch that has a gap, or nil if no batch has a gap.
-    public static func endOfLastGap(
-        in batches: [(offsets: Range<Offset>, recordCount: Int)], after logEnd: Offset,
-        below limit: Offset
-    ) -> Offset? {
-        var (expected, end) = (logEnd, Offset?.none)
-        for (offsets, recordCount) in batches where expected < limit {
-            if offsets.lowerBound > expected
-                || Int64(recordCount) < offsets.upperBound - offsets.lowerBound
-            {
-                end = offsets.upperBound
-            }
-            expected = offsets.upperBound
-        }
-        return end
-    }
-
     // MARK: The ISR
 
     public mutating func leaderResponded(highWatermark: Offset) {

@@ -251,9 +251,7 @@ struct CompactionTask: SegmentRewriteTask {
             throw .corruptBatch(error)
         }
         // Only a batch with a tombstone or a removable marker gets a delete horizon.
-        if let horizon = batch.header.deleteHorizon, horizon <= plan.expiryTime,
-            kept?.recordCount ?? 0 < batch.recordCount
-        {
+        if filter.isPastHorizon(batch.header), kept?.recordCount ?? 0 < batch.recordCount {
             tombstoneRemovalEnd = batch.nextOffset
         }
         guard let kept else { return }

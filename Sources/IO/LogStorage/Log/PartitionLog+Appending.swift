@@ -70,14 +70,7 @@ extension PartitionLog {
         // If writing the batch that contains the log start offset fails, the log starts at that batch's base offset.
         defer { logStartOffset = min(logStartOffset, logEndOffset) }
         if first.baseOffset < logEndOffset { try moveStart(to: first) }
-        var (expected, endAfterGap) = (logEndOffset, Offset?.none)
-        for header in headers {
-            // An offset gap can lie before a batch or inside a batch, because compaction also removes single records.
-            if header.baseOffset > expected || header.recordCount <= header.lastOffsetDelta {
-                endAfterGap = header.nextOffset
-            }
-            expected = header.nextOffset
-        }
+        let endAfterGap = headers.endOfLastGap(after: logEndOffset)
         if let endAfterGap {
             try prepareCopiedGap(endingAt: endAfterGap, sourceRemovalEnd: sourceRemovalEnd)
         }

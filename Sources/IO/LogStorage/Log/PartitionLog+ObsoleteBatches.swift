@@ -55,8 +55,9 @@ extension PartitionLog {
     {
         guard entry.epoch > .zero, entry.startOffset < compactedEnd,
             let header = try firstHeader(from: entry.startOffset), header.recordCount == 0,
-            header.baseOffset <= entry.startOffset, header.nextOffset != cleanedUpTo,
-            lastRecord(of: header.producerID)?.isStored(in: header) != true
+            header.baseOffset <= entry.startOffset,
+            !CompactionBatchFilter.mustRetain(
+                header, of: lastRecord(of: header.producerID), inRoundEndingAt: cleanedUpTo)
         else { return nil }
         return header
     }

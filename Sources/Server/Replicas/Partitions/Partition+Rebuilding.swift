@@ -57,15 +57,15 @@ extension Partition {
             now: context.loop.now)
         guard isCopying == false else { return nil }
         var sequence = RecordBatchSequence(records)
-        var batches: [(offsets: Range<Offset>, recordCount: Int)] = []
+        var batches: [RecordBatchHeader] = []
         do throws(RecordBatchError) {
             while let batch = try sequence.next() {
                 // Stop looking for offset gaps if the batches' offsets do not ascend. Such batches are corrupt, and the
                 // append will reject them.
                 guard batch.baseOffset < batch.nextOffset,
-                    batch.baseOffset >= batches.last?.offsets.upperBound ?? log.logEndOffset
+                    batch.baseOffset >= batches.last?.nextOffset ?? log.logEndOffset
                 else { return nil }
-                batches.append((batch.baseOffset..<batch.nextOffset, Int(batch.recordCount)))
+                batches.append(batch.header)
             }
         } catch {
             throw .corruptBatch(error)
@@ -73,9 +73,8 @@ extension Partition {
         // In a mirrored topic, ignore the offset gaps at or above the leader's high watermark. Such gaps were copied
         // from the source cluster's compacted log. Every replica has them, so they do not mean that this follower has
         // missed records.
-        return LogRebuild.endOfLastGap(
-            in: batches, after: log.logEndOffset,
-            below: isMirrored ? leaderHighWatermark : Offset(.max))
+        return batches.endOfLastGap(
+            after: log.logEndOffset, below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
     /// Starts to rebuild the log from the leader if this follower needs a rebuild and has not started it yet.

@@ -13,20 +13,6 @@ struct LogRebuildTests {
         return rebuild
     }
 
-    @Test func `a gap before a batch and a gap inside a batch are both found`() {
-        func end(_ batches: [(Range<Offset>, Int)]) -> Offset? {
-            LogRebuild.endOfLastGap(in: batches, after: 10, below: Offset(.max))
-        }
-        #expect(end([(10..<12, 2), (12..<15, 3)]) == nil)
-        #expect(end([(11..<12, 1), (12..<15, 3)]) == 12)
-        #expect(end([(11..<12, 1), (12..<15, 2), (15..<16, 1)]) == 15)
-    }
-
-    @Test func `a gap at or above the limit does not require a rebuild`() {
-        #expect(LogRebuild.endOfLastGap(in: [(12..<14, 1)], after: 10, below: 10) == nil)
-        #expect(LogRebuild.endOfLastGap(in: [(12..<14, 1)], after: 10, below: 11) == 14)
-    }
-
     @Test func `a follower that lacks records fetches only below the high watermark`() {
         var rebuild = lagging()
         #expect([99, 100].map(rebuild.admitsFetch) == [true, false])
