@@ -8,8 +8,10 @@ struct LeaderEpochFile {
     static let name = "leader-epoch-checkpoint"
 
     let file: AtomicFile
+    private let fileSystem: any FileSystem
 
     init(in directory: String, on fileSystem: any FileSystem) {
+        self.fileSystem = fileSystem
         file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, Self.name))
     }
 
@@ -50,6 +52,18 @@ struct LeaderEpochFile {
     func write(_ entries: [LeaderEpochCache.Entry], isDurable: Bool) throws(FileError) {
         try file.replace(with: Self.render(entries), isDurable: isDurable)
     }
+
+    /// Writes the next version of the file under another name. The caller must sync the returned path before it calls
+    /// `installStaged`.
+    func stage(_ entries: [LeaderEpochCache.Entry]) throws(FileError) -> SyncPath {
+        try fileSystem.open(stagedPath, .replace).write([Self.render(entries)], at: 0)
+        return .file(stagedPath)
+    }
+
+    /// Replaces the file with its staged version. The caller must sync the directory later.
+    func installStaged() throws(FileError) { try fileSystem.rename(stagedPath, to: file.path) }
+
+    private var stagedPath: String { file.path + ".next" + AtomicFile.temporarySuffix }
 
     static func render(_ entries: [LeaderEpochCache.Entry]) -> SharedBytes {
         CheckpointFileFormat.render(

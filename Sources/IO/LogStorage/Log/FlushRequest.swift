@@ -31,6 +31,8 @@ public struct FlushRequest: Sendable {
     let journal: JournalProgress.Counts
     /// The log's tail, which the flush must write to the segment file before it syncs that file.
     var tail: SegmentSnapshot?
+    /// True if this checkpoint syncs a staged leader epoch file, which `PartitionLog.flushCompleted` then installs.
+    var stagesEpochs = false
     /// True if the caller updates the log's manifest file itself, by using `PartitionLog.manifestUpdate`. If the value
     /// is false, `PartitionLog.flushCompleted` updates the file.
     public var defersManifestWrite = false
@@ -114,6 +116,10 @@ struct FlushState {
     /// The number of changes to the leader epoch cache. The checkpoint file is stale while it exceeds `epochsSaved`.
     var epochsChanged = 0
     var epochsSaved = 0
+    /// A synced checkpoint that has installed its leader epoch file. The checkpoint takes effect when a later flush has
+    /// synced the directory, which makes that rename durable.
+    var pendingCheckpoint:
+        (generation: Int, directoryChanges: Int, epochsChanged: Int, endOffset: Offset)?
     var journal = JournalProgress()
     /// An upper bound for the end offset of the log's last transaction marker.
     var lastMarkerEnd = Offset.zero

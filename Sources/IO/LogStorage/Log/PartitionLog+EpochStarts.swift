@@ -51,6 +51,8 @@ extension PartitionLog {
     /// Returns true if the leader epoch checkpoint has an entry that a truncation has removed from the log.
     func epochFileListsTruncatedEpoch() throws(LogError) -> Bool {
         guard isOnDisk, !areEpochsSaved else { return false }
+        // A power loss can still bring back the previous version of the file.
+        guard flushState.pendingCheckpoint == nil else { return true }
         let stored: [LeaderEpochCache.Entry]
         do throws(LogError) {
             stored = try LeaderEpochFile(in: directory, on: fileSystem).read() ?? []

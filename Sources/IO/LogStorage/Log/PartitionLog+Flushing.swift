@@ -28,7 +28,11 @@ extension PartitionLog {
     /// leader epoch checkpoint and, every `LogLimits.snapshotInterval` bytes, a producer snapshot.
     ///
     /// If nothing has changed since the last checkpoint, releases the log's file descriptors and returns nil.
-    public func prepareCheckpoint() throws(LogError) -> FlushRequest? {
+    ///
+    /// - Parameter stagesEpochs: If true, a compacted log leaves the sync of a changed leader epoch file to the request
+    ///   instead of blocking on it. The recovery point then advances only with the following flush. Only one such
+    ///   request may be in flight.
+    public func prepareCheckpoint(stagesEpochs: Bool = false) throws(LogError) -> FlushRequest? {
         guard isOnDisk else {
             recoveryPoint = logEndOffset
             return nil
@@ -56,10 +60,21 @@ extension PartitionLog {
         if flushState.bytesSinceSnapshot >= LogLimits.snapshotInterval {
             try takeProducerSnapshot(at: logEndOffset)
         }
-        return addingTail(
-            to: makeFlushRequest(
-                isCheckpoint: true, files: unsyncedFiles(beside: flushState.waitingForCheckpoint),
-                paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)]))
+        let writesEpochs =
+            !areEpochsSaved
+            && flushState.pendingCheckpoint?.epochsChanged != flushState.epochsChanged
+        let stagesEpochs = stagesEpochs && writesEpochs && mayHaveCompactedEpochStarts
+        var paths: [SyncPath] = []
+        if stagesEpochs {
+            let file = LeaderEpochFile(in: directory, on: fileSystem)
+            paths.append(try onDisk { () throws(FileError) in try file.stage(epochs.entries) })
+        } else if writesEpochs {
+            paths.append(try writeEpochs(isDurable: false))
+        }
+        let files = unsyncedFiles(beside: flushState.waitingForCheckpoint)
+        var request = makeFlushRequest(isCheckpoint: true, files: files, paths: paths)
+        request.stagesEpochs = stagesEpochs
+        return addingTail(to: request)
     }
 
     /// True if the log has changed since its recovery point was last checkpointed, or if the log still has files to
@@ -93,20 +108,51 @@ extension PartitionLog {
         flushState.removeSynced(request)
         flushState.isTruncationUnsynced = false
         if request.hasTopicID { flushState.isTopicIDUnsynced = false }
-        if request.isCheckpoint {
-            flushState.epochsSaved = max(flushState.epochsSaved, request.epochsChanged)
-            // Keep the recovery point at or before the first corrupt batch, so that every startup scans that batch and
-            // detects the corruption again.
-            let corrupt = health.damagedRanges.first { $0.cause == .corrupt }?.offsets.lowerBound
-            recoveryPoint = max(recoveryPoint, min(request.endOffset, corrupt ?? request.endOffset))
+        if let pending = flushState.pendingCheckpoint,
+            pending.directoryChanges <= flushState.directorySynced
+        {
+            flushState.pendingCheckpoint = nil
+            if pending.generation == flushState.generation {
+                applyCheckpoint(at: pending.endOffset, epochsChanged: pending.epochsChanged)
+            }
+        }
+        if request.stagesEpochs, !areEpochsSaved {
+            deferringFailure { () throws(LogError) in try installEpochs(stagedBy: request) }
+        } else if request.isCheckpoint {
+            applyCheckpoint(at: request.endOffset, epochsChanged: request.epochsChanged)
         }
         guard request.endOffset > durableOffset else { return false }
         durableOffset = request.endOffset
         return true
     }
 
-    /// Calls `write` to update the log's manifest file, and postpones any error until `prepareCheckpoint` throws it. A
-    /// "file not found" error is ignored.
+    private func applyCheckpoint(at end: Offset, epochsChanged: Int) {
+        flushState.epochsSaved = max(flushState.epochsSaved, epochsChanged)
+        // Keep the recovery point at or before the first corrupt batch, so that every startup scans that batch and
+        // detects the corruption again.
+        let corrupt = health.damagedRanges.first { $0.cause == .corrupt }?.offsets.lowerBound
+        recoveryPoint = max(recoveryPoint, min(end, corrupt ?? end))
+    }
+
+    /// Installs the leader epoch file that `request` has synced. If the epochs have changed in the meantime, or if the
+    /// disk is full, the next checkpoint stages the file again.
+    private func installEpochs(stagedBy request: FlushRequest) throws(LogError) {
+        guard request.epochsChanged == flushState.epochsChanged else { return }
+        do throws(FileError) {
+            try LeaderEpochFile(in: directory, on: fileSystem).installStaged()
+        } catch {
+            guard error.kind == .noSpace else { throw .file(error) }
+            return
+        }
+        flushState.directoryChanges += 1
+        flushState.pendingCheckpoint = (
+            request.generation, flushState.directoryChanges, request.epochsChanged,
+            request.endOffset
+        )
+    }
+
+    /// Calls `write` to update the manifest or the leader epoch file, and postpones any error until
+    /// `prepareCheckpoint` throws it. A "file not found" error is ignored.
     ///
     /// Postponing the error is safe. The records themselves do not depend on this update.
     private func deferringFailure(_ write: () throws(LogError) -> Void) {
@@ -248,12 +294,17 @@ extension PartitionLog {
             lastSpan: active.spans.last, manifest: manifest, journal: flushState.journal.current)
     }
 
+    /// True if only a synced file may replace the leader epoch checkpoint. A power loss could otherwise leave an empty
+    /// file, and recovery cannot rebuild compacted epoch starts from the batches.
+    private var mayHaveCompactedEpochStarts: Bool {
+        isCleaning || isCompacted(from: logStartOffset)
+    }
+
     /// Replaces the leader epoch checkpoint. Unless `isDurable` is set, the caller must sync the returned path.
     ///
-    /// A compacted log always replaces the file durably. A power loss could otherwise leave an empty file, and recovery
-    /// cannot rebuild compacted epoch starts from the batches.
+    /// A compacted log always replaces the file durably.
     func writeEpochs(isDurable: Bool) throws(LogError) -> SyncPath {
-        let isDurable = isDurable || isCleaning || isCompacted(from: logStartOffset)
+        let isDurable = isDurable || mayHaveCompactedEpochStarts
         let file = LeaderEpochFile(in: directory, on: fileSystem)
         try onDisk { () throws(FileError) in try file.write(epochs.entries, isDurable: isDurable) }
         flushState.directoryChanges += 1

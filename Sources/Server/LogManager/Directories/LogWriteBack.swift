@@ -226,7 +226,7 @@ package final class LogWriteBack {
             return nil
         }
         do throws(LogError) {
-            return try replica.log.prepareCheckpoint()
+            return try replica.log.prepareCheckpoint(stagesEpochs: true)
         } catch {
             replica.storageFailed(error)
             return nil

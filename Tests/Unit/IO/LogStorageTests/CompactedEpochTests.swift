@@ -67,6 +67,55 @@ struct CompactedEpochTests {
         #expect(test.log.epochEntries.prefix(3).map(\.startOffset) == [0, 2, 4])
     }
 
+    @Test func `a checkpoint that stages the leader epochs syncs nothing on the calling thread`()
+        throws
+    {
+        var test = try compactedLog()
+        try test.checkpoint()
+        try test.append([("price", "2")], epoch: 3)
+        let (system, before) = (test.system, (test.system.syncs, test.system.directorySyncs))
+        let request = try #require(try test.log.prepareCheckpoint(stagesEpochs: true))
+        #expect((system.syncs, system.directorySyncs) == before)
+        try request.sync(on: system)
+        let synced = (system.syncs, system.directorySyncs)
+        test.log.flushCompleted(request)
+        #expect((system.syncs, system.directorySyncs) == synced)
+        // The rename is not durable yet.
+        #expect(test.log.recoveryPoint == 7 && test.log.needsCheckpoint)
+        try test.append([("price", "3")], epoch: 4)
+        try test.log.complete(test.log.prepareFlush())
+        #expect(test.log.recoveryPoint == 8)
+    }
+
+    @Test(arguments: 0..<30)
+    func `all epoch starts survive a power loss at any step of staging the leader epochs`(steps: Int)
+        throws
+    {
+        var test = try compactedLog()
+        try test.append([("price", "2")], epoch: 3)
+        try test.log.complete(test.log.prepareFlush())
+        test.system.stepsUntilCrash = steps
+        for _ in 0..<2 {
+            try? test.log.complete(test.log.prepareCheckpoint(stagesEpochs: true))
+            test.save()
+        }
+        if steps == 29 { #expect(test.saved.recoveryPoint == 8) }
+        try test.crashAndStart()
+        #expect(test.log.epochEntries.map(\.startOffset) == [0, 2, 4, 7])
+    }
+
+    @Test func `a staged leader epoch file does not replace a newer file`() throws {
+        var test = try compactedLog()
+        try test.append([("price", "2")], epoch: 3)
+        let request = try test.log.prepareCheckpoint(stagesEpochs: true)
+        let batch = RecordBatchBuilder.emptyBatch(at: 20, leaderEpoch: 5, timestamp: 1000)
+        _ = try test.log.append(
+            replicated: batch, epochStarts: [.init(epoch: 4, startOffset: 10)], now: 1000)
+        try test.log.complete(request)
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.epochEntries.map(\.startOffset) == [0, 2, 4, 7, 10, 20])
+    }
+
     @Test func `recovery does not restore a truncated epoch that lies in an offset gap`() throws {
         var test = try TestLog()
         try test.append([("a", "1")], epoch: 5)
