@@ -347,6 +347,21 @@ class Corruption(unittest.TestCase):
             eventually(lambda: "corrupt" not in self.status(), "the end of the finding", 30)
             self.assertEqual(self.numbers("alone"), list(range(1, 12)))
 
+    def test_compaction_resumes_after_the_records_up_to_a_corrupt_batch_are_deleted(self):
+        self.begin(1, log_scrub_interval_ms=-1, log_cleaner_backoff_ms=20)
+        self.cluster.create_topic("alone", 1, 1, segment_bytes=MIB, min_cleanable_dirty_ratio=0.01)
+        self.write("alone", 25, key=b"one")
+        flip(self.file(1, "alone", "log"), 150_000)
+        topic = ["--bootstrap-server", self.cluster.bootstrap, "--entity-type", "topics", "--entity-name", "alone"]
+        run("configs", *topic, "--alter", "--add-config", "cleanup.policy=[compact,delete]")
+        self.wait_for(1, "segmentRepairFailed partition=alone-0")
+        self.assertNotIn("logCompacted partition=alone-0", self.cluster.nodes[1].tail(100_000))
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
+        for result in admin.delete_records([TopicPartition("alone", 0, 2)]).values():
+            result.result(30)
+        self.wait_for(1, "logCompacted partition=alone-0")
+        self.assertEqual(self.numbers("alone"), list(range(19, 25)))
+
     def status(self):
         return run("status", "--bootstrap-server", self.cluster.bootstrap, check=False).stdout
 

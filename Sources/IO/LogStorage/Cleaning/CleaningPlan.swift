@@ -70,11 +70,14 @@ struct CleaningPlan: Sendable {
         let indexEntries: Int
         let spans: SegmentSpans
         let damage: [SegmentDamage]
+        /// The first batch that the compaction reads.
+        var start: LogPoint
 
         init(_ segment: Segment) {
             (baseOffset, nextOffset, size) = (segment.baseOffset, segment.nextOffset, segment.size)
             (path, indexEntries) = (segment.path(.log), segment.offsetIndex.count)
             (spans, damage) = (segment.spans, segment.damage)
+            start = LogPoint(startOf: segment.baseOffset)
         }
     }
 

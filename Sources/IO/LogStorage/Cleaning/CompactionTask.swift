@@ -69,7 +69,7 @@ struct CompactionTask: SegmentRewriteTask {
     private mutating func scanner(
         _ source: CleaningPlan.SourceSegment, _ position: Int
     ) throws(LogError) -> BatchScanner {
-        if position == 0 { verifiedUpTo = source.baseOffset }
+        if position == source.start.position { verifiedUpTo = source.start.offset }
         let path = source.path
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
         file.trackUnverifiedReads()
@@ -113,6 +113,7 @@ struct CompactionTask: SegmentRewriteTask {
     ) throws(LogError) -> SegmentRewriteJob.Progress {
         guard index < plan.sources.count else { return beginFiltering() }
         let source = plan.sources[index]
+        let position = max(position, source.start.position)
         var scanner = try scanner(source, position)
         while scanner.position - position < Self.stepSize, let header = try scanner.header() {
             try check(header, at: scanner, in: source)
@@ -208,6 +209,7 @@ struct CompactionTask: SegmentRewriteTask {
         if rewriter == nil { rewriter = try makeRewriter(range) }
         guard index < range.upperBound else { return try finish(group) }
         let source = plan.sources[index]
+        let position = max(position, source.start.position)
         var scanner = try scanner(source, position)
         let filter = CompactionBatchFilter(
             map: map, producers: plan.producers,

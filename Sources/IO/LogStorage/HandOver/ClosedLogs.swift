@@ -67,7 +67,8 @@ struct ClosedLogs {
     }
 
     private func open(
-        _ name: TopicPartition, at path: String, _ history: LogCheckpointState, _ salvage: SalvagePolicy
+        _ name: TopicPartition, at path: String, _ history: LogCheckpointState,
+        _ salvage: SalvagePolicy
     ) throws(LogError) -> PartitionLog {
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = handOver.adoptsRemoteSegments

@@ -63,7 +63,7 @@ public struct SegmentIntegrityScan: Sendable {
     private let isSealed: Bool
     private let logStart: Offset
     /// The corrupt ranges below the log start offset that the scan has skipped.
-    private(set) var deletedDamage: [SegmentDamage] = []
+    public private(set) var deletedDamage: [SegmentDamage] = []
 
     init(_ segment: Segment, isSealed: Bool, epochs: LeaderEpochCache, logStart: Offset = .zero) {
         self.logStart = logStart

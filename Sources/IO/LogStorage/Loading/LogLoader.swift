@@ -117,7 +117,8 @@ struct LogLoader {
         if log.partition == .metadata || log.configuration.isOnlyCopy { return .endAtAnyDamage }
         guard let salvage else { return .keep }
         guard salvage.repairsSegments else { return .endAtCorruption }
-        return local.manifest.head.hasOtherReplicas && !salvage.verifiesAllBatches ? .keep : .keepAll
+        return local.manifest.head.hasOtherReplicas && !salvage.verifiesAllBatches
+            ? .keep : .keepAll
     }
 
     // MARK: Examining the segments

@@ -21,10 +21,6 @@ extension PartitionLog {
         // Do not compact a log with corrupt or missing batches, because these batches may include an abort marker.
         // Compaction could then keep an aborted record, and remove a committed record with the same key.
         guard health.intactEnd == nil else { return nil }
-        // The check above ignores damage below the log start offset. Compaction also reads the batches below that
-        // offset, so check the segments that contain these batches too.
-        let oldest = segments[...segmentIndex(for: logStartOffset)]
-        guard oldest.allSatisfy({ !$0.isMissing && $0.damage.isEmpty }) else { return nil }
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)
         var (clean, dirty) = (Int64(0), Int64(0))
         var end = segments[0].baseOffset
@@ -73,7 +69,8 @@ extension PartitionLog {
         return .milliseconds(age) - lag
     }
 
-    /// Starts a compaction. No segment is deleted while it runs.
+    /// Starts a compaction. No segment is deleted while it runs. The compaction neither reads nor retains the batches
+    /// below the log start offset, so their corruption cannot stop it.
     public func beginCleaning(
         _ logToClean: LogToClean, _ rules: CleanerConfig, _ resources: CleanerResources,
         now: Timestamp
@@ -81,13 +78,20 @@ extension PartitionLog {
         try checkOpen()
         precondition(cleaning == nil, "a compaction or repair of this log is already running")
         var sources: [CleaningPlan.SourceSegment] = []
-        for segment in segments.dropLast() where segment.nextOffset <= logToClean.end {
-            sources.append(CleaningPlan.SourceSegment(segment))
+        for segment in segments[segmentIndex(for: logStartOffset)...].dropLast()
+        where segment.nextOffset <= logToClean.end {
+            var source = CleaningPlan.SourceSegment(segment)
+            if segment.baseOffset < logStartOffset {
+                source.start = try segment.withTemporarilyOpenFiles { () throws(LogError) in
+                    try segment.verifiedStart(ofBatchAt: logStartOffset)
+                }
+            }
+            sources.append(source)
         }
         let plan = CleaningPlan(
             directory: directory, sources: sources, firstDirty: logToClean.firstDirty,
             // This also searches later segments, because an abort marker may follow the last source segment.
-            aborted: try abortedTransactions(from: segments[0].baseOffset, to: logToClean.end),
+            aborted: try abortedTransactions(from: logStartOffset, to: logToClean.end),
             producers: lastProduced,
             epochs: epochs,
             configuration: configuration,
@@ -143,7 +147,7 @@ extension PartitionLog {
             throw .file(cause)
         }
         let segment = Segment(group.segmentInfo, in: directory, on: fileSystem, now: now)
-        let hadDamage = old.contains { !$0.damage.isEmpty }
+        let hadDamage = old.flatMap(\.damage).contains { $0.end.offset > logStartOffset }
         local.segments.replaceSubrange(first..<first + group.replaced.count, with: [segment])
         flushState.directoryChanges += 1
         if group.producers != nil, segment.recordsEnd < segment.nextOffset {

@@ -85,7 +85,8 @@ public struct LogSalvage {
         var (point, hasChanged) = (damage.start, false)
         for var batch in batches {
             let stored = try search.file.readExactly(
-                at: Int64(point.position), count: min(batch.sizeInBytes, CorruptBatch.restorableBytes))
+                at: Int64(point.position),
+                count: min(batch.sizeInBytes, CorruptBatch.restorableBytes))
             // The stamps change these bytes in place.
             let header = batch.bytes[0..<stored.count]
             // A base offset is known only if there is no offset gap. The manifest can show that, and so can batches
@@ -177,7 +178,9 @@ public struct LogSalvage {
             read = bytes.upperBound
         }
         try syncing { () throws(FileError) in try target.sync() }
-        for part in parts { log.local.manifest.raiseTombstoneRemovalEnd(to: part.damage.end.offset) }
+        for part in parts {
+            log.local.manifest.raiseTombstoneRemovalEnd(to: part.damage.end.offset)
+        }
         try log.local.manifest.beginSwap(of: segment.offsets)
         // Remove the offset index, because its byte positions are not valid for the rewritten segment file.
         try log.removeIfPresent(segment.path(.offsetIndex))

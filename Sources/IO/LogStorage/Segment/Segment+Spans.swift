@@ -115,6 +115,14 @@ extension Segment {
         return position
     }
 
+    /// Returns the start of the batch that contains or follows `offset`, after the checks that a read would make.
+    func verifiedStart(ofBatchAt offset: Offset) throws(LogError) -> LogPoint {
+        let position = try verifiedPosition(of: offset, below: nextOffset)
+        try verifyDigests(in: position..<min(position + 1, size))
+        let base = try header(at: position)?.baseOffset ?? offset
+        return LogPoint(segment: baseOffset, position: position, offset: min(base, offset))
+    }
+
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {

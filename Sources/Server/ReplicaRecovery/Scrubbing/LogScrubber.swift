@@ -246,6 +246,10 @@ final class LogScrubber {
             } catch {
                 run.partition.storageFailed(error)
             }
+            // These bytes may have stopped the compaction. Lookups skip them from now on.
+            if !scan.deletedDamage.isEmpty {
+                replicaManager.corruptionListener?.corruptionRepaired(in: run.partition.key)
+            }
             throttle(run, after: bytes) { $0.scrubNext(in: $1.directory) }
         case .success(.deleted):
             clearSuspectedRanges(run)

@@ -51,7 +51,7 @@ package final class LogCleaner {
     private var metrics: CleanerMetrics
     private var runs: [DirectoryID: Compaction] = [:]
     /// The logs that contain a corrupt batch, with their directories. They are skipped until they are repaired.
-    private var uncleanable: [PartitionKey: DirectoryID] = [:]
+    private var uncleanable: [PartitionKey: (directory: DirectoryID, logStart: Offset)] = [:]
 
     package init(replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
@@ -98,8 +98,12 @@ package final class LogCleaner {
     private func cleanDirtiestLog(in directory: LogDirectoryHandle) {
         guard runs[directory.id] == nil, !context.isClosed else { return }
         guard !directory.isOffline, !directory.isFull else { return }
-        // Drop the entries of replicas that were deleted or moved.
-        uncleanable = uncleanable.filter { replicaManager.partitions[$0]?.directory.id == $1 }
+        // Drop the entries of replicas that were deleted or moved, or whose corrupt records may have been deleted.
+        uncleanable = uncleanable.filter { key, entry in
+            let partition = replicaManager.partitions[key]
+            return partition?.directory.id == entry.directory
+                && partition?.log.logStartOffset == entry.logStart
+        }
         var best: (partition: Partition, dirtiness: LogToClean)?
         var (dirtiest, longest) = (0.0, Duration.zero)
         for partition in replicaManager.partitionsInOrder where partition.directory === directory {
@@ -112,7 +116,7 @@ package final class LogCleaner {
         }
         metrics.recordCheck(
             in: directory.id, dirtiest: dirtiest, longest: longest,
-            uncleanable: uncleanable.values.count { $0 == directory.id })
+            uncleanable: uncleanable.values.count { $0.directory == directory.id })
         guard let best, !context.isDeletionHeld else { return }
         begin(best.partition, best.dirtiness)
     }
@@ -160,7 +164,7 @@ package final class LogCleaner {
             step(run)
         } catch {
             context.node.cleaningMemory.release(share)
-            handleFailure(partition, error)
+            handleFailure(partition, error, at: partition.log.logStartOffset)
         }
     }
 
@@ -292,12 +296,13 @@ package final class LogCleaner {
                 .warn, "logCompactionFailed", peer: partition.name.description, ["cause": error])
         case .file: partition.storageFailed(error)
         default:
-            uncleanable[partition.key] = partition.directory.id
+            uncleanable[partition.key] = (partition.directory.id, partition.log.logStartOffset)
             context.node.log.error(
                 "logCompactionFailed", ["partition": partition.name, "cause": error])
             if let offset, error.isCorruption {
+                let start = max(offset, partition.log.logStartOffset)
                 replicaManager.corruptionListener?.reportCorruption(
-                    in: partition.key, offset..<offset.next)
+                    in: partition.key, start..<start.next)
             }
         }
     }

@@ -88,7 +88,9 @@ struct CompactedEpochTests {
     }
 
     @Test(arguments: 0..<30)
-    func `all epoch starts survive a power loss at any step of staging the leader epochs`(steps: Int)
+    func `all epoch starts survive a power loss at any step of staging the leader epochs`(
+        steps: Int
+    )
         throws
     {
         var test = try compactedLog()

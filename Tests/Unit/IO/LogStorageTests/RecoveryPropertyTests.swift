@@ -142,9 +142,11 @@ struct RecoveryPropertyTests {
     }
 
     @Test(arguments: [Damage.flippedBaseOffset, .flippedLeaderEpoch], 0..<15)
-    func `a log without another replica keeps a corrupt header until the offline repair restores it`(
-        damage: Damage, seed: Int
-    ) throws {
+    func
+        `a log without another replica keeps a corrupt header until the offline repair restores it`(
+            damage: Damage, seed: Int
+        ) throws
+    {
         var history = try syncedHistory(seed: seed, hasOtherReplicas: false)
         try history.log.roll(now: 1000)
         for _ in 0..<3 { try history.appendAsLeader() }

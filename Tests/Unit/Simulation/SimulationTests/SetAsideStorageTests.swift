@@ -215,7 +215,8 @@ struct SetAsideStorageTests {
 
     /// The bytes are in the length, the magic byte, the CRC and the producer ID.
     @Test(arguments: [11, 16, 18, 45])
-    func `the export of set-aside records corrects a flipped bit in a batch header`(byte: Int) throws
+    func `the export of set-aside records corrects a flipped bit in a batch header`(byte: Int)
+        throws
     {
         let test = try SetAsideLog()
         test.flipBit(2, ofByte: byte, inBatches: [5])
@@ -252,7 +253,9 @@ struct SetAsideStorageTests {
     }
 
     @Test(arguments: [true, false])
-    func `a slightly raised base offset in the last batch does not move the log end offset`(isCleanShutdown: Bool)
+    func `a slightly raised base offset in the last batch does not move the log end offset`(
+        isCleanShutdown: Bool
+    )
         throws
     {
         let test = try SetAsideLog()
