@@ -79,7 +79,7 @@ struct CorruptBatch {
 }
 
 extension BatchSearch {
-    /// Restores the batch at `position`, which ends where its length field says or else at `end`.
+    /// Restores the batch at `position`, whose end is given by its length field or else by `end`.
     func restoredBatch(at position: Int, upTo end: Int) throws(LogError) -> RecordBatchView? {
         if let batch = try CorruptBatch(in: self, at: position)?.restored() { return batch }
         return try CorruptBatch(in: self, at: position, upTo: end)?.restored()

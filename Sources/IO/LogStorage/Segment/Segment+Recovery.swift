@@ -112,8 +112,8 @@ extension Segment {
 
     /// Durably overwrites a part of a batch header in the segment file.
     ///
-    /// If the sync fails, this method writes the original bytes again. The change would otherwise exist only in the page
-    /// cache, where it would hide the corrupt header from the next process.
+    /// If the sync fails, this method writes the original bytes again. The change would otherwise exist only in the
+    /// page cache, where it would hide the corrupt header from the next process.
     func overwrite(_ bytes: SharedBytes, at position: Int) throws(LogError) {
         let (file, start) = (try file(), Int64(position))
         let original = try file.readExactly(at: start, count: bytes.count)

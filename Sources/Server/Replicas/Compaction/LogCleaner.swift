@@ -50,7 +50,8 @@ package final class LogCleaner {
     private var context: ShardContext { replicaManager.context }
     private var metrics: CleanerMetrics
     private var runs: [DirectoryID: Compaction] = [:]
-    /// The logs that contain a corrupt batch, with their directories. They are skipped until they are repaired.
+    /// The logs that contain a corrupt batch, with their directories. They are skipped until they are repaired, or
+    /// until their log start offset moves.
     private var uncleanable: [PartitionKey: (directory: DirectoryID, logStart: Offset)] = [:]
 
     package init(replicaManager: ReplicaManager) {
