@@ -23,11 +23,11 @@ MIB = 1 << 20
 
 
 def forge(path):
-    """Changes the last byte of a file's first batch, and recomputes the checksum so that the batch looks valid."""
+    """Changes the last value of a file's first batch, and recomputes the checksum so that the batch looks valid."""
     with open(path, "r+b") as file:
         head = file.read(12)
         batch = bytearray(head + file.read(decode_binary(">i", head[8:])[0]))
-        batch[-1] ^= 1
+        batch[-2] ^= 1
         batch[17:21] = struct.pack(">I", crc32c(batch[21:]))
         file.seek(0)
         file.write(batch)
