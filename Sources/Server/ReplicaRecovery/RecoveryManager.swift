@@ -24,29 +24,22 @@ package final class RecoveryManager: CorruptionListener {
         scrubber.start()
     }
 
-    /// Notifies the log cleaner that a log's corrupt segments have been repaired or replaced.
+    /// Notifies the log cleaner that a log's corrupt files have been replaced.
     package func corruptionRepaired(in key: PartitionKey) { cleaner?.markRepaired(key) }
 
     /// Discards the corruption state of a partition whose log was replaced.
     package func logReplaced(_ key: PartitionKey) {
         corruptionRepaired(in: key)
-        scrubber?.logReplaced(key)
-        watchDamagedRanges(of: key)
+        scrubber?.damageMonitor.logReplaced(key)
     }
 
     package func watchDamagedRanges(of key: PartitionKey) {
-        scrubber?.watchDamagedRanges(of: key)
+        scrubber?.damageMonitor.watch(key)
         scrubber?.gapChecker.watch(key)
     }
-
-    package func watchCorruptRanges(of key: PartitionKey) { scrubber?.watchCorruptRanges(of: key) }
 
     /// Schedules a log scrubber check of an offset range in which a read found corrupt data.
     package func reportCorruption(in key: PartitionKey, _ range: Range<Offset>) {
         scrubber?.scheduleUrgentCheck(at: key, range)
-    }
-
-    package func endLeadershipTransfer(of key: PartitionKey) {
-        scrubber?.leadershipTransfers[key]?.end()
     }
 }

@@ -1,3 +1,4 @@
+internal import Metadata
 package import Model
 package import Replication
 
@@ -29,23 +30,56 @@ package struct ObservedRemoval {
             return "the controller has never elected that leader"
         }
         switch reason {
-        case .leaderLogStart, .deleteRecords, .retention, .uploaded, .compaction:
-            // Skip a partition whose replicas the checker does not observe, which is the case for a mirrored topic.
-            guard !track.observations.isEmpty else { return nil }
-            // Skip the check if the partition may have lost records that were once committed.
-            let mayHaveLostRecords =
-                track.isVolatile || track.hadUncleanElection || track.hadLeaderWithLostEnd
-                || track.deletedAtEpoch != nil
-            return mayHaveLostRecords || offsets.upperBound <= track.committed.end
-                ? nil : "only the offsets below \(track.committed.end.rawValue) are committed"
+        case .leaderLogStart, .deleteRecords, .retention, .uploaded, .compaction, .tieringEnded:
+            return problem(ifUncommittedBelow: offsets.upperBound, track)
+        case .outsideLeaderLog, .behindRemoteLog:
+            // A log may be deleted without a copy only if it ends below records that were committed.
+            return decision == .setAside
+                ? nil : problem(ifUncommittedBelow: offsets.upperBound, track)
+        case .diverged:
+            return decision == .setAside
+                ? nil : problem(ifLogEndsAt: offsets.lowerBound, on: node, track)
+        case .moved(let end): return problem(ifLogEndsAt: end, on: node, track)
+        case .rebuilt(_, let end):
+            return problemUnlessSetAside ?? problem(ifLogEndsAt: end, on: node, track)
+        case .mirrorCut, .stray: return problemUnlessSetAside
         case .unassigned:
             return track.deletedAtEpoch != nil || track.removedReplicas.contains(node)
                 ? nil : "the controller has neither deleted the topic nor removed the replica"
-        case .diverged, .outsideLeaderLog, .behindRemoteLog, .mirrorCut, .tieringEnded, .repair,
-            .moved, .rebuilt, .stray, .headerRepair, .tornWrite, .corruption, .interruptedDeletion,
-            .interruptedRebuild, .missingTopicID, .acceptedLoss:
-            return nil
+        case .headerRepair: return nil
+        case .tornWrite, .corruption, .interruptedDeletion, .interruptedRebuild, .missingTopicID,
+            .acceptedLoss:
+            return "only log recovery and the offline commands can have that evidence"
         }
+    }
+
+    private var problemUnlessSetAside: String? {
+        decision == .setAside ? nil : "the records are not set aside"
+    }
+
+    private func problem(ifUncommittedBelow end: Offset, _ track: PartitionCheckState) -> String? {
+        guard track.hasReliableHistory, end > track.committed.end else { return nil }
+        return "only the offsets below \(track.committed.end.rawValue) are committed"
+    }
+
+    /// Checks that the log still has the committed records that its replica has acknowledged, if the log ends at `end`.
+    private func problem(ifLogEndsAt end: Offset, on node: BrokerID, _ track: PartitionCheckState)
+        -> String?
+    {
+        guard track.hasReliableHistory, track.candidates.contains(node), !track.isExempt(node),
+            max(end, track.committed.start) < track.committed.end
+        else { return nil }
+        return
+            "the replica can be elected, and the offsets below \(track.committed.end.rawValue) are committed"
+    }
+}
+
+extension PartitionCheckState {
+    /// False if the partition may have lost records that were once committed, or if the checker does not observe its
+    /// replicas, which is the case for a mirrored topic.
+    fileprivate var hasReliableHistory: Bool {
+        !observations.isEmpty && !isVolatile && !hadUncleanElection && !hadLeaderWithLostEnd
+            && deletedAtEpoch == nil
     }
 }
 

@@ -89,8 +89,11 @@ public final class TransactionHistory {
     package var unread: [String] { missing.sorted() }
 
     /// Verifies that every transaction was read atomically. Call this after the consumer has read all records.
-    public func verify() {
-        for (name, entry) in entries.sorted(by: { $0.key < $1.key }) {
+    ///
+    /// - Parameter allowsAbortedRecords: True if only the transactions that are known to be committed must be atomic.
+    public func verify(allowsAbortedRecords: Bool = false) {
+        for (name, entry) in entries.sorted(by: { $0.key < $1.key })
+        where entry.outcome == .committed || !allowsAbortedRecords {
             let counts = entry.values.map { seen[$0] ?? 0 }
             let isAtomic: Bool
             switch entry.outcome {

@@ -1,8 +1,8 @@
 public import Model
 
 /// The state machine of a follower that must *rebuild* its log, which means replacing the log with a copy of the
-/// leader's log (decisions 0350 and 0507). It decides when the copy starts, and whether the follower stays out of the
-/// ISR in the meantime. Its state is valid for one leader epoch.
+/// leader's log (decisions 0350 and 0507). It decides when the copy starts, and whether the follower may fetch in the
+/// meantime. Its state is valid for one leader epoch.
 public struct LogRebuild: Sendable {
     /// How long a log rebuild may stay queued before the follower reports `Obstacle.busy`.
     ///
@@ -24,6 +24,8 @@ public struct LogRebuild: Sendable {
         /// The rebuild of the log could not start within `queueTimeMax`. Either the log is being moved to another log
         /// directory, too many other logs are being rebuilt, or the broker lacks file descriptors.
         case busy
+        /// The leader has lost the same records, and no other in-sync replica has returned them.
+        case noIntactCopy
         /// The previous attempt to rebuild the log has failed with this cause.
         case failure(String)
     }
@@ -47,12 +49,23 @@ public struct LogRebuild: Sendable {
         leaderHighWatermark = max(leaderHighWatermark ?? .zero, highWatermark)
     }
 
-    /// Returns true if a follower outside the ISR that has damaged or unreliable records may fetch from `logEnd`.
+    /// Returns true if a follower that has damaged or unreliable records may fetch from `logEnd`.
+    ///
+    /// A fetch acknowledges all records below its offset. The follower therefore does not fetch while it has damaged
+    /// records that may be uncommitted. The exception is the loss of these records on all replicas, because waiting
+    /// would then block all later commits without making any record durable.
     ///
     /// A leader, including an Apache Kafka leader, adds a follower to the ISR after a fetch at or above the high
-    /// watermark. Such a fetch therefore waits for the swap, unless an obstacle prevents the rebuild.
-    public func admitsFetch(from logEnd: Offset) -> Bool {
-        obstacle != nil || logEnd < leaderHighWatermark ?? .zero
+    /// watermark. Such a fetch waits for the swap, unless an obstacle prevents the rebuild.
+    ///
+    /// - Parameter damageEnd: The offset after the last damaged record, or zero if no record is damaged.
+    /// - Parameter highWatermark: The follower's own high watermark.
+    public func admitsFetch(
+        from logEnd: Offset, damageEnd: Offset, highWatermark: Offset, isInSync: Bool
+    ) -> Bool {
+        let committedEnd = max(highWatermark, leaderHighWatermark ?? .zero)
+        guard damageEnd <= committedEnd else { return obstacle == .noIntactCopy }
+        return isInSync || obstacle != nil || logEnd < committedEnd
     }
 
     // MARK: Attempts
@@ -80,19 +93,16 @@ public struct LogRebuild: Sendable {
         return now >= start + Self.queueTimeMax ? .busy : nil
     }
 
-    public mutating func attemptStarted(now: Instant) {
+    public mutating func attemptStarted(keepsIntactRecords: Bool = false, now: Instant) {
         precondition(replacement == nil, "only one replacement can be built at a time")
-        (replacement, obstacle, queuedSince) = (LogReplacement(now: now), nil, nil)
+        replacement = LogReplacement(keepsIntactRecords: keepsIntactRecords, now: now)
+        (obstacle, queuedSince) = (nil, nil)
     }
 
-    /// Records that an attempt to rebuild the log has ended, and that the incomplete replacement was discarded. If the
-    /// attempt has failed, the next attempt starts after an exponential backoff. In the meantime, the follower keeps
-    /// its old log and is allowed to join the ISR.
-    ///
-    /// - Parameter failure: The cause of the failure, or nil if the attempt was only cancelled.
-    public mutating func attemptEnded(failure: Obstacle?, now: Instant) {
+    /// Records that an attempt has failed. The next attempt starts after an exponential backoff, and the follower keeps
+    /// its old log in the meantime.
+    public mutating func attemptFailed(_ failure: Obstacle, now: Instant) {
         replacement = nil
-        guard let failure else { return }
         obstacle = failure
         retryAt = now + Self.backoff.doubled(failures, upTo: Self.backoffMax)
         failures += 1

@@ -48,6 +48,12 @@ public struct LogReplacement: Equatable, Sendable {
         case released
     }
 
+    /// True if the leader section takes the intact records from the current log, and only the damaged records from
+    /// other replicas. Replicas that are damaged at different offsets can then rebuild each other.
+    ///
+    /// The value must be false for a compacted log. Each replica compacts by itself, so a mixture of two logs could have
+    /// a value without its tombstone, or an aborted record without its marker.
+    public let keepsIntactRecords: Bool
     public private(set) var leaderSectionEnd = Offset.zero
     private var phase = Phase.comparing
     /// The follower has copied all of the leader's batches below this offset into the replacement.
@@ -59,7 +65,10 @@ public struct LogReplacement: Equatable, Sendable {
     private var requiredLogEnd = Offset.zero
     private var progress: LogCopy
 
-    public init(now: Instant) { progress = LogCopy(from: .none, now: now) }
+    public init(keepsIntactRecords: Bool = false, now: Instant) {
+        self.keepsIntactRecords = keepsIntactRecords
+        progress = LogCopy(from: .none, now: now)
+    }
 
     /// Returns the next operation for a follower that is building its replacement.
     ///
@@ -69,9 +78,8 @@ public struct LogReplacement: Equatable, Sendable {
         guard phase != .released else { return .finish }
         guard progress.isUninterrupted(deleteRetention: .zero, now: now) else { return .abandon }
         guard phase == .reading else { return .compareWithLeader }
-        guard max(copiedEnd, replacementEnd) >= leaderSectionEnd else {
-            return .read(from: replacementEnd)
-        }
+        let position = max(copiedEnd, replacementEnd)
+        guard position >= leaderSectionEnd else { return .read(from: position) }
         guard logEnd >= max(requiredLogEnd, leaderSectionEnd) else { return .waitForLog }
         phase = .released
         return .releaseLeader

@@ -46,8 +46,6 @@ public enum RemovalReason: Equatable, Sendable {
     /// The records below this offset are in verified remote segments, so their local copies may be deleted.
     case uploaded(below: Offset)
     case compaction
-    /// A verified segment replaces a damaged segment.
-    case repair
     /// A move between log directories replaces the log with a synced copy that ends at the offset `end`.
     case moved(end: Offset)
     /// The follower has rebuilt its log from the leader's batches, and replaces its old log with the new log. The new
@@ -86,7 +84,7 @@ public enum RemovalReason: Equatable, Sendable {
             .leaderLogStart(let leadership, _), .rebuilt(let leadership, _):
             leadership
         case .behindRemoteLog, .mirrorCut, .deleteRecords, .retention, .tieringEnded, .uploaded,
-            .compaction, .repair, .moved, .unassigned, .stray, .headerRepair, .tornWrite,
+            .compaction, .moved, .unassigned, .stray, .headerRepair, .tornWrite,
             .corruption,
             .interruptedDeletion, .interruptedRebuild, .missingTopicID, .acceptedLoss:
             nil
@@ -204,7 +202,7 @@ public struct RemovalPolicy: Sendable {
             //   not show past elections.
             return isDeletionHeld || isSetAsideEnabled ? .setAside : .delete
         case .retention, .uploaded, .compaction: return isDeletionHeld ? .postpone : .delete
-        case .leaderLogStart, .deleteRecords, .tieringEnded, .repair, .moved, .headerRepair,
+        case .leaderLogStart, .deleteRecords, .tieringEnded, .moved, .headerRepair,
             .interruptedDeletion:
             return .delete
         case .unassigned: return isDeletionHeld && offsets?.isEmpty != true ? .setAside : .delete
@@ -223,7 +221,7 @@ public struct RemovalPolicy: Sendable {
             end
         case .deleteRecords(let end), .uploaded(let end): min(end, highWatermark)
         case .retention, .compaction: highWatermark
-        case .diverged, .outsideLeaderLog, .mirrorCut, .tieringEnded, .repair, .unassigned, .stray,
+        case .diverged, .outsideLeaderLog, .mirrorCut, .tieringEnded, .unassigned, .stray,
             .headerRepair, .tornWrite, .corruption, .interruptedRebuild, .missingTopicID,
             .acceptedLoss:
             nil
@@ -245,7 +243,6 @@ extension RemovalReason: CustomStringConvertible {
         case .tieringEnded: "the topic has no remote segments to retain"
         case .uploaded(let end): "the remote segments below \(end.rawValue) were verified"
         case .compaction: "compaction"
-        case .repair: "a repaired segment is complete"
         case .moved(let end): "a copy that ends at \(end.rawValue) is complete"
         case .rebuilt(let sender, let end):
             "a copy from \(sender) that ends at \(end.rawValue) is complete"

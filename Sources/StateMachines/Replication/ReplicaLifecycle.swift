@@ -1,6 +1,6 @@
 /// The state machine of a running replica's log (decision 0507). The state machine decides when a truncation, a move
 /// between log directories or a rebuild may start. It also decides whether the log accepts appends during these
-/// operations.
+/// operations, and it holds all state of a rebuild.
 ///
 /// A move between log directories and a rebuild (`LogRebuild`) work in the same way. The replica builds a new log
 /// beside its current log, and swaps the two logs when the new log is complete. The two operations differ only in where
@@ -8,7 +8,7 @@
 ///
 /// Invariant: the log is never truncated and swapped at the same time. A truncation takes priority until the swap has
 /// begun.
-public struct ReplicaLifecycle: Equatable, Sendable {
+public struct ReplicaLifecycle: Sendable {
     /// Where a replica gets the records when it builds a replacement for its current log.
     public enum Source: Hashable, Sendable {
         /// The new log is a copy of the replica's current log. A move between log directories uses this source.
@@ -36,6 +36,9 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     }
 
     public private(set) var state = State.serving
+    /// The rebuild that this follower needs in the current leader epoch, or nil if it needs none. The rebuild has a
+    /// running attempt exactly while `source` is `.leader`.
+    public var rebuild: LogRebuild?
 
     public init() {}
 
@@ -92,6 +95,7 @@ public struct ReplicaLifecycle: Equatable, Sendable {
     /// Records that the replica is no longer building a replacement for its log. Either the replacement has become the
     /// current log, or it was discarded.
     public mutating func replacementEnded() {
+        rebuild?.replacement = nil
         state = isTruncating ? .truncating(whileBuilding: nil) : .serving
     }
 

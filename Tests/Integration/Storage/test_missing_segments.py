@@ -158,15 +158,16 @@ class ThreeReplicas(MissingSegmentsCase):
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
         node.prefix = ["env", f"LD_PRELOAD={library}", f"MARTLET_SLOW_CALLS={self.cluster.directory}"]
         delay = os.path.join(self.cluster.directory, "sync")
-        for suffix in ".cleaned", ".swap":
+        for event in "replicaRebuildStarted", "removalPermitted partition=orders-0":
             node.terminate()
             path = segments(node)[1]
             remove_with_indexes(path)
             # Slow syncs keep each stage of the repair visible.
             with open(delay, "w") as file:
                 file.write("300")
+            count = node.tail(100_000).count(event)
             node.start()
-            wait("the stage of the repair", lambda: os.path.exists(path + suffix) or os.path.exists(path))
+            wait("the stage of the repair", lambda: node.tail(100_000).count(event) > count)
             node.kill()
             os.remove(delay)
             restart(node)
@@ -194,7 +195,7 @@ class ThreeReplicas(MissingSegmentsCase):
         os.remove(segments(node)[0])
         restart(node)
         wait("the copy", lambda: "segmentRepaired partition=orders-0" in node.tail(100_000))
-        self.assertIn("repairCopiesLog partition=orders-0", node.tail(100_000))
+        self.assertIn("replicaRebuilt partition=orders-0", node.tail(100_000))
         self.assertNotIn("segmentRepairFailed", node.tail(100_000))
         self.lead_with(2)
         unique = [number for number in range(60) if number % 10 < 7]

@@ -37,7 +37,7 @@ extension SettingTables {
                 "Minimum time that a record stays uncompacted."),
             .int(
                 "log.cleaner.threads", 1, valid: .atLeast(1), update: .clusterWide,
-                "Number of threads per log directory that compact, scrub and repair logs."),
+                "Number of threads per log directory that compact and scrub logs."),
         ]
     }
 }

@@ -69,14 +69,13 @@ struct CleaningPlan: Sendable {
         let path: String
         let indexEntries: Int
         let spans: SegmentSpans
-        let damage: [SegmentDamage]
         /// The first batch that the compaction reads.
         var start: LogPoint
 
         init(_ segment: Segment) {
             (baseOffset, nextOffset, size) = (segment.baseOffset, segment.nextOffset, segment.size)
             (path, indexEntries) = (segment.path(.log), segment.offsetIndex.count)
-            (spans, damage) = (segment.spans, segment.damage)
+            spans = segment.spans
             start = LogPoint(startOf: segment.baseOffset)
         }
     }

@@ -1,32 +1,19 @@
-public import Bytes
 public import Model
 internal import Ports
 internal import ProducerState
 internal import Records
 internal import Synchronization
 
-/// An incremental background rewrite of sealed segments (compaction or repair) while the log stays in use.
+/// An incremental background rewrite of sealed segments while the log stays in use.
 protocol SegmentRewriteTask: Sendable {
     mutating func step() throws(LogError) -> SegmentRewriteJob.Progress
     /// The offset below which all batches read so far were valid.
     var verifiedUpTo: Offset { get }
     /// The output segment that is currently being written.
     var partialOutput: CleanedSegment? { get }
-    /// Accepts the batches that a segment repair requested from another replica.
-    mutating func supply(_ bytes: SharedBytes) throws(LogError)
-    /// Makes the next step complete the task with the batches supplied so far. Returns false if that is not possible.
-    mutating func endEarly() -> Bool
 }
 
-extension SegmentRewriteTask {
-    mutating func supply(_ bytes: SharedBytes) throws(LogError) {
-        preconditionFailure("a compaction never requests batches from other replicas")
-    }
-
-    mutating func endEarly() -> Bool { false }
-}
-
-/// A compaction of one log, or a repair of one of its segments. A background thread runs it in steps that each read
+/// A compaction of one log, or an `AcceptedLossTask`. A background thread runs a compaction in steps that each read
 /// about one megabyte, while the log continues to serve reads and appends.
 ///
 ///     mapping ── newest offset of each key ─▶ filtering ── a group is written ─▶ ready ── swapped ─▶ filtering
@@ -35,28 +22,23 @@ extension SegmentRewriteTask {
 /// Each group of adjacent segments becomes one segment (`CleanedSegment`), which the log swaps in on its own event loop
 /// (`PartitionLog.replaceSegments`). Truncating or deleting the log closes the job, which prevents any further swap.
 public final class SegmentRewriteJob: Sendable {
-    /// The result of one step of a compaction or repair.
+    /// The result of one step of a compaction.
     public enum Progress: Sendable {
-        /// The compaction or repair needs more steps. `bytes` is the amount that this step read and wrote.
+        /// The compaction needs more steps. `bytes` is the amount that this step read and wrote.
         case inProgress(bytes: Int)
         /// A rewritten segment is ready to be swapped into the log with `PartitionLog.replaceSegments`.
         case ready(CleanedSegment, bytes: Int)
         case done(CleanerStats)
-        /// The repair needs another replica's batches, starting at `from` and ending at or before `below`. Pass them to
-        /// `supply`.
-        case needsBatches(from: Offset, below: Offset)
-        /// The log has cancelled the compaction or repair.
+        /// The log has cancelled the compaction.
         case closed
     }
 
-    /// True for a compaction, false for a repair.
-    let isCompaction: Bool
     private let fileSystem: any FileSystem
     private let manifest: ManifestFile
     private let state: Mutex<State>
 
     private struct State {
-        /// The compaction or repair task, or nil while a step is running. The step takes the task so that it does not
+        /// The compaction task, or nil while a step is running. The step takes the task so that it does not
         /// hold the lock during disk I/O.
         var work: (any SegmentRewriteTask)?
         var isClosed = false
@@ -69,11 +51,10 @@ public final class SegmentRewriteJob: Sendable {
     init(_ work: any SegmentRewriteTask, _ manifest: ManifestFile, on fileSystem: any FileSystem) {
         self.manifest = manifest
         self.fileSystem = fileSystem
-        isCompaction = work is CompactionTask
         state = Mutex(State(work: work))
     }
 
-    /// Runs the next step of the compaction or repair. Blocks on disk I/O. After an error the job is closed and the
+    /// Runs the next step of the compaction. Blocks on disk I/O. After an error the job is closed and the
     /// caller must call `discard`.
     public func step() throws(LogError) -> Progress {
         guard var work = take() else { return .closed }
@@ -96,7 +77,7 @@ public final class SegmentRewriteJob: Sendable {
         }
     }
 
-    /// Stores the compaction or repair task after a step, and renames a finished segment's files to `.swap`. `close`
+    /// Stores the compaction task after a step, and renames a finished segment's files to `.swap`. `close`
     /// may block on these renames, but on no other disk I/O.
     private func storeTask(
         _ work: any SegmentRewriteTask, after outcome: Result<Progress, LogError>
@@ -115,7 +96,7 @@ public final class SegmentRewriteJob: Sendable {
                     // lists the batches that the log must contain. Without this update, recovery after a crash would
                     // mistake the replacement for data loss.
                     //
-                    // If `group.producers` is set, the new segment only restores records that the log had lost. No
+                    // If `group.producers` is set, the new segment only fills the offsets that the log had lost. No
                     // synced data changes in that case, so the update is unnecessary.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
@@ -128,29 +109,6 @@ public final class SegmentRewriteJob: Sendable {
         }
         return try settled.get()
     }
-
-    /// Supplies another replica's batches, starting at the requested offset. Blocks on disk I/O.
-    ///
-    /// An error is attributed to that replica's data. The job stays open and requests the missing batches again.
-    public func supply(_ bytes: SharedBytes) throws(LogError) {
-        guard var work = take() else { return }
-        let outcome: Result<Void, LogError>
-        do throws(LogError) {
-            outcome = .success(try work.supply(bytes))
-        } catch {
-            outcome = .failure(error)
-        }
-        let supplied = work
-        let isClosed = state.withLock { state in
-            state.work = supplied
-            return state.isClosed
-        }
-        if !isClosed { try outcome.get() }
-    }
-
-    /// Makes the next step complete a repair of missing records with the batches supplied so far, because no replica
-    /// has the remaining batches. Returns false if the job has no partial result to keep.
-    public func endEarly() -> Bool { state.withLock { $0.work?.endEarly() ?? false } }
 
     /// The offset below which all batches were valid. It locates the corruption after a failed step.
     public var verifiedUpTo: Offset { state.withLock { $0.work?.verifiedUpTo ?? .zero } }
@@ -180,7 +138,7 @@ public final class SegmentRewriteJob: Sendable {
         manifest.endSwap()
     }
 
-    /// Removes the files that an abandoned compaction or repair has written. Blocks on disk I/O.
+    /// Removes the files that an abandoned compaction has written. Blocks on disk I/O.
     public func discard() throws(LogError) {
         let groups = state.withLock { state -> [CleanedSegment] in
             defer { state.waiting = nil }

@@ -37,9 +37,7 @@ extension PartitionLog {
     /// While a topic is deleted, the log's manifest file holds a copy of the checkpointed offsets, such as the recovery
     /// point (see `renameForRetention`). This method removes that copy.
     public func endRetention() throws(LogError) {
-        guard isOnDisk else { return }
-        local.manifest.edit { $0.retained = nil }
-        try local.storeManifestIfPossible(by: .nextCheckpoint)
+        try setManifestField(\.retained, to: nil, by: .nextCheckpoint)
     }
 
     /// Returns the topic and partition of the log that `renameForRetention` has moved to `path`. Returns nil for any

@@ -15,7 +15,10 @@ public struct SegmentIntegrityScan: Sendable {
     /// The result of one step of a segment integrity scan.
     public enum Progress: Sendable {
         case inProgress(bytes: Int)
+        /// The scan has ended, and has found no further corruption.
         case intact(bytes: Int)
+        /// After corrupt records, the next step continues with the next valid batch. A corrupt index is reported only
+        /// at the end of a segment whose batches are all valid, and ends the scan.
         case corrupt(Corruption)
         /// The segment's files no longer exist.
         case deleted
@@ -24,9 +27,9 @@ public struct SegmentIntegrityScan: Sendable {
     /// A description of the corruption found in a segment.
     public struct Corruption: Hashable, Sendable {
         public let path: String
-        /// The first corrupt offset. The batches between the log start offset and this offset are valid.
+        /// The first corrupt offset, which is not below the log start offset.
         public let offset: Offset
-        /// The exclusive end of the corrupt range. No corruption is known at or above it.
+        /// The exclusive end of the corrupt range.
         public let end: Offset
         public let reason: String
 
@@ -39,8 +42,6 @@ public struct SegmentIntegrityScan: Sendable {
 
     public let baseOffset: Offset
     public let nextOffset: Offset
-    /// True if the segment is a placeholder for missing records.
-    public let isMissing: Bool
     let size: Int
     let path: String
     let fileSystem: any FileSystem
@@ -57,25 +58,26 @@ public struct SegmentIntegrityScan: Sendable {
     let spans: SegmentSpans
     /// The spans of the batches that the scan has verified so far.
     private(set) var computedSpans: SegmentSpans
-    /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
-    /// is found not to overlap them.
-    private var previous: Offset
+    /// The start of the previously scanned batch. The scan trusts that batch's offsets only once the next batch is
+    /// found not to overlap them.
+    private var previous: LogPoint
     private let isSealed: Bool
     private let logStart: Offset
-    /// The corrupt ranges below the log start offset that the scan has skipped.
-    public private(set) var deletedDamage: [SegmentDamage] = []
+    /// The corrupt ranges that the scan has skipped, including the ranges below the log start offset.
+    public private(set) var damage: [SegmentDamage] = []
+    /// The first fault that the scan has found in an index file.
+    private var indexFault: Corruption?
 
     init(_ segment: Segment, isSealed: Bool, epochs: LeaderEpochCache, logStart: Offset = .zero) {
         self.logStart = logStart
         self.isSealed = isSealed
         baseOffset = segment.baseOffset
         nextOffset = segment.nextOffset
-        isMissing = segment.isMissing
         size = segment.size
         path = segment.path(.log)
         fileSystem = segment.fileSystem
         expected = segment.baseOffset
-        previous = segment.baseOffset
+        previous = LogPoint(startOf: segment.baseOffset)
         self.epochs = epochs
         spans = segment.spans
         computedSpans = SegmentSpans(in: segment.baseOffset)
@@ -87,81 +89,93 @@ public struct SegmentIntegrityScan: Sendable {
 
     /// Verifies about one megabyte more of the segment. Blocks on disk I/O.
     public mutating func step() throws(LogError) -> Progress {
-        let progress = try verifyNextBatches()
-        guard case .corrupt(let corruption) = progress, corruption.isInRecords,
-            let end = try endOfDeletedDamage()
-        else { return progress }
-        let start = LogPoint(segment: baseOffset, position: position, offset: expected)
-        deletedDamage.append(SegmentDamage(from: start, to: end))
-        (position, expected, previous) = (end.position, end.offset, end.offset)
-        _ = offsets.take { $0.position < end.position }
-        _ = times.take { $0.offset < end.offset }
-        return .inProgress(bytes: min(end.position - start.position, Self.stepSize))
-    }
-
-    /// Returns the end of the corrupt bytes at `position` if they held only records below the log start offset.
-    private func endOfDeletedDamage() throws(LogError) -> LogPoint? {
-        guard expected < logStart, let file, try file.sizeOnDisk() >= Int64(size),
-            let span = spans.span(at: position)
-        else { return nil }
-        if span.end.offset <= logStart { return span.end }
-        // A wrong digest does not show which of the span's batches is corrupt.
-        guard try !span.hasWrongDigest(in: file),
-            let next = try BatchSearch(file: file, end: span.end.position)
-                .nextBatch(after: position, expected: expected),
-            next.header.baseOffset <= logStart
-        else { return nil }
-        return LogPoint(
-            segment: baseOffset, position: next.position, offset: next.header.baseOffset)
-    }
-
-    private mutating func verifyNextBatches() throws(LogError) -> Progress {
-        if isMissing {
-            return corrupt(LogError.missingRecords(baseOffset..<nextOffset).description)
-        }
         let file: any File
         do throws(LogError) {
             file = try openFiles()
         } catch .file(let error) where error.kind == .notFound {
             return .deleted
         } catch .corruptFile(let path, let reason) {
-            return .corrupt(
-                Corruption(path: path, offset: nextOffset, end: nextOffset, reason: reason))
+            noteIndexFault(in: path, reason)
+            return .inProgress(bytes: 0)
         } catch {
             throw error
         }
         let begin = position
-        defer { file.markVerified(Int64(begin)..<Int64(position)) }
-        guard try file.sizeOnDisk() >= Int64(size) else {
-            return corrupt("the file is shorter than the segment's size")
+        if position < size, try file.sizeOnDisk() < Int64(size) {
+            return skip(from: point, to: end, "the file is shorter than the segment's size")
         }
         var scanner = BatchScanner(file, from: position, to: size, window: Self.stepSize)
+        var fault: String?
         while scanner.position - begin < Self.stepSize, let header = try scanner.header() {
-            if let failure = try verifyBatch(of: header, &scanner) { return failure }
+            fault = try verifyBatch(of: header, &scanner)
+            guard fault == nil else { break }
             scanner.skip(header)
             position = scanner.position
             computedSpans.append(header)
         }
-        if let batchError = scanner.batchError { return corrupt("\(batchError)") }
+        file.markVerified(Int64(begin)..<Int64(position))
+        if let reason = fault ?? scanner.batchError.map({ "\($0)" }) {
+            return try skipCorruptBatches(in: file, reason)
+        }
         guard position >= size else { return .inProgress(bytes: position - begin) }
-        if let corruption = offsets.checkNoEntriesRemain(at: nextOffset)
-            ?? times.checkNoEntriesRemain(at: nextOffset)
-        {
-            return .corrupt(corruption)
+        if !offsets.entries.isEmpty { noteIndexFault(in: offsets.path) }
+        if !times.entries.isEmpty { noteIndexFault(in: times.path) }
+        if isSealed, transactions.hasMismatch {
+            noteIndexFault(in: transactionsPath, "the transaction index does not match the log")
         }
-        if isSealed, deletedDamage.isEmpty, transactions.hasMismatch {
-            return .corrupt(
-                Corruption(
-                    path: transactionsPath, offset: nextOffset, end: nextOffset,
-                    reason: "the transaction index does not match the log"))
-        }
-        return .intact(bytes: position - begin)
+        // The indexes cannot be compared with corrupt batches.
+        guard damage.isEmpty, let indexFault else { return .intact(bytes: position - begin) }
+        return .corrupt(indexFault)
     }
 
-    private func corrupt(_ reason: String, until end: Offset? = nil) -> Progress {
-        let start = logStart < nextOffset ? max(expected, logStart) : expected
-        let end = end.flatMap { $0 > start ? $0 : nil } ?? nextOffset
-        return .corrupt(Corruption(path: path, offset: start, end: end, reason: reason))
+    private var point: LogPoint {
+        LogPoint(segment: baseOffset, position: position, offset: expected)
+    }
+    private var end: LogPoint { LogPoint(segment: baseOffset, position: size, offset: nextOffset) }
+
+    private mutating func noteIndexFault(
+        in path: String, _ reason: String = "an index entry matches no batch"
+    ) {
+        indexFault =
+            indexFault
+            ?? Corruption(path: path, offset: nextOffset, end: nextOffset, reason: reason)
+    }
+
+    /// Skips the corrupt batch at `position`, up to the next valid batch or to the end of the batch's span.
+    private mutating func skipCorruptBatches(in file: any File, _ reason: String) throws(LogError)
+        -> Progress
+    {
+        let span = spans.span(at: position)
+        var (start, next) = (point, span?.end ?? end)
+        // Only a consecutive span shows which of two overlapping batches has the wrong offsets.
+        let search = BatchSearch(file: file, end: next.position)
+        let foundOffset = try search.header(at: position)?.baseOffset
+        let overlaps = span?.epoch == nil && foundOffset ?? expected < expected
+        if overlaps || next.offset <= expected { start = previous }
+        // A wrong digest does not show which of the span's batches is corrupt.
+        if try span?.hasWrongDigest(in: file) != true,
+            let found = try search.nextBatch(after: position, expected: start.offset),
+            found.header.baseOffset < next.offset
+        {
+            next = LogPoint(
+                segment: baseOffset, position: found.position, offset: found.header.baseOffset)
+        }
+        return skip(from: start, to: next, reason)
+    }
+
+    private mutating func skip(from start: LogPoint, to next: LogPoint, _ reason: String)
+        -> Progress
+    {
+        var found = SegmentDamage(from: start, to: next)
+        found.isFoundByScrubber = true
+        damage.merge(found)
+        (position, expected, previous) = (next.position, next.offset, start)
+        guard next.offset > logStart else {
+            return .inProgress(bytes: min(found.bytes.count, Self.stepSize))
+        }
+        return .corrupt(
+            Corruption(
+                path: path, offset: max(start.offset, logStart), end: next.offset, reason: reason))
     }
 
     private mutating func openFiles() throws(LogError) -> any File {
@@ -184,55 +198,59 @@ public struct SegmentIntegrityScan: Sendable {
         return openFiles
     }
 
-    /// Verifies a batch and the index entries that refer to it. Returns the corruption, or nil if there is none.
+    /// Verifies a batch and the index entries that refer to it. Returns the fault of the batch, or nil if it is valid.
     private mutating func verifyBatch(
         of header: RecordBatchHeader, _ scanner: inout BatchScanner
-    ) throws(LogError) -> Progress? {
-        guard header.baseOffset >= expected else {
-            expected = previous
-            return corrupt("the offsets of two batches overlap")
-        }
+    ) throws(LogError) -> String? {
+        guard header.baseOffset >= expected else { return "the offsets of two batches overlap" }
         guard header.nextOffset <= nextOffset else {
-            return corrupt("batch offset \(header.baseOffset.rawValue) is outside the segment")
+            return "batch offset \(header.baseOffset.rawValue) is outside the segment"
         }
         guard matchesEpochCache(header, epochs) else {
-            return corrupt(
-                "a batch has unexpected leader epoch \(header.partitionLeaderEpoch.rawValue)")
+            return "a batch has unexpected leader epoch \(header.partitionLeaderEpoch.rawValue)"
         }
         do throws(LogError) {
             let batch = try scanner.batch(header)
-            guard batch.isCRCValid() else {
-                return corrupt(
-                    "a batch failed its CRC check", until: header.nextOffset)
-            }
+            guard batch.isCRCValid() else { return "a batch failed its CRC check" }
             transactions.process(header, try batch.marker())
         } catch .corruptBatch(let batchError) {
-            return corrupt("\(batchError)")
+            return "\(batchError)"
         } catch {
             throw error
         }
-        let point = LogPoint(segment: baseOffset, position: scanner.position, offset: expected)
         guard try spans.confirm(header, at: point, in: scanner.file) else {
-            let span = spans.span(at: point.position)
-            return corrupt(
-                "a base offset or a leader epoch contradicts the manifest",
-                until: span?.epoch == nil
-                    ? span?.end.offset : expected + Int64(header.lastOffsetDelta) + 1)
+            return "a base offset or a leader epoch contradicts the manifest"
         }
-        previous = expected
+        previous = point
         expected = header.nextOffset
         maxTimestamp = max(maxTimestamp, header.maxTimestamp)
         for entry in offsets.take(while: { $0.position <= scanner.position })
         where entry.position != scanner.position || entry.offset != header.lastOffset {
-            return .corrupt(offsets.corruption(at: nextOffset))
+            noteIndexFault(in: offsets.path)
         }
         for entry in times.take(while: { $0.offset <= header.lastOffset })
         where entry.offset != header.lastOffset
             || (entry.timestamp != maxTimestamp && entry.timestamp != header.maxTimestamp)
         {
-            return .corrupt(times.corruption(at: nextOffset))
+            noteIndexFault(in: times.path)
         }
         return nil
+    }
+}
+
+extension [SegmentDamage] {
+    /// Adds `new` to the ascending list, and joins it with the ranges that it overlaps or touches.
+    mutating func merge(_ new: SegmentDamage) {
+        let first = firstIndex { $0.end.position >= new.start.position } ?? count
+        let last = self[first...].firstIndex { $0.start.position > new.end.position } ?? count
+        let parts = Array(self[first..<last]) + [new]
+        let start = parts.map(\.start).min { $0.position < $1.position } ?? new.start
+        let end = parts.map(\.end).max { $0.position < $1.position } ?? new.end
+        var joined = SegmentDamage(from: start, to: end)
+        joined.firstUndecidedOffset = parts.map(\.firstUndecidedOffset).reduce(
+            start.offset, Swift.min)
+        joined.isFoundByScrubber = parts.allSatisfy(\.isFoundByScrubber)
+        replaceSubrange(first..<last, with: [joined])
     }
 }
 
@@ -268,16 +286,5 @@ private struct IndexEntryCursor<Entry: Sendable>: Sendable {
         let taken = entries.prefix(while: isReached)
         entries = entries.dropFirst(taken.count)
         return taken
-    }
-
-    /// Reports corruption if index entries remain after the last batch.
-    func checkNoEntriesRemain(at end: Offset) -> SegmentIntegrityScan.Corruption? {
-        entries.isEmpty ? nil : corruption(at: end)
-    }
-
-    /// Describes a corrupt index. The offset range is empty because no records are affected.
-    func corruption(at end: Offset) -> SegmentIntegrityScan.Corruption {
-        SegmentIntegrityScan.Corruption(
-            path: path, offset: end, end: end, reason: "an index entry matches no batch")
     }
 }

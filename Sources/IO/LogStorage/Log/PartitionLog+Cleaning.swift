@@ -76,7 +76,7 @@ extension PartitionLog {
         now: Timestamp
     ) throws(LogError) -> SegmentRewriteJob {
         try checkOpen()
-        precondition(cleaning == nil, "a compaction or repair of this log is already running")
+        precondition(cleaning == nil, "a compaction of this log is already running")
         var sources: [CleaningPlan.SourceSegment] = []
         for segment in segments[segmentIndex(for: logStartOffset)...].dropLast()
         where segment.nextOffset <= logToClean.end {
@@ -147,7 +147,6 @@ extension PartitionLog {
             throw .file(cause)
         }
         let segment = Segment(group.segmentInfo, in: directory, on: fileSystem, now: now)
-        let hadDamage = old.flatMap(\.damage).contains { $0.end.offset > logStartOffset }
         local.segments.replaceSubrange(first..<first + group.replaced.count, with: [segment])
         flushState.directoryChanges += 1
         if group.producers != nil, segment.recordsEnd < segment.nextOffset {
@@ -156,32 +155,26 @@ extension PartitionLog {
         }
         local.manifest.endSwap()
         local.spansChanged(in: group.offsets)
-        if hadDamage { try restoreProducers(afterRepairing: segment, now: now) }
         return removal
     }
 
-    /// Ends a completed compaction or repair job and advances `cleanedUpTo`, unless the job was closed.
+    /// Ends a completed compaction job and advances `cleanedUpTo`, unless the job was closed.
     public func cleaningEnded(_ job: SegmentRewriteJob, _ outcome: CleanerStats) {
         guard cleaning === job else { return }
         cleaning = nil
         if !job.isClosed { cleanedUpTo = max(cleanedUpTo, outcome.cleanedUpTo) }
     }
 
-    /// Ends a compaction or repair job that failed, was abandoned or was closed, so that another job can start. The
+    /// Ends a compaction job that failed, was abandoned or was closed, so that another job can start. The
     /// caller must discard the job's files before the next job runs.
     public func cleaningFailed(_ job: SegmentRewriteJob) throws(LogError) {
         if cleaning === job { cleaning = nil }
         try job.close()
     }
 
-    /// Closes the running compaction or repair because the log is being truncated or closed, so that its stale output
-    /// is never swapped in. The job stays registered until its runner calls `cleaningFailed`.
-    func endCleaning() throws(LogError) { try cleaning?.close() }
-
-    /// Closes a running compaction because the log is about to be copied and must not lose records. A repair continues.
-    public func endCompaction() throws(LogError) {
-        if let cleaning, cleaning.isCompaction { try cleaning.close() }
-    }
+    /// Closes the running compaction because the log is being truncated, copied or closed, so that its stale output is
+    /// never swapped in. The job stays registered until its runner calls `cleaningFailed`.
+    public func endCleaning() throws(LogError) { try cleaning?.close() }
 
     /// Resets `cleanedUpTo`, so that the next compaction treats the whole log as dirty.
     public func resetCleanerOffset() { cleanedUpTo = .zero }

@@ -2,23 +2,18 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// Corruption handling in `PartitionLog`: selecting segments to verify and starting repairs.
+/// Corruption handling in `PartitionLog`: selecting segments to verify, and recording the results.
 extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`, or nil if that
     /// segment cannot be scanned yet.
     ///
     /// A segment can be scanned if it ends at or below all of these offsets: `bound`, the checkpointed recovery point,
-    /// and the offset up to which the log is durable. These limits do not apply to an inactive segment that is known to
-    /// be damaged or missing.
+    /// and the offset up to which the log is durable.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
-        let segment = segments.first {
-            $0.baseOffset >= offset
-                && ($0.size > 0 || $0.isMissing && $0.nextOffset > logStartOffset)
-        }
-        guard let segment else { return nil }
-        let isRepairable = (segment.isMissing || !segment.damage.isEmpty) && segment !== active
-        guard isRepairable || segment.nextOffset <= limit else { return nil }
+        guard let segment = segments.first(where: { $0.baseOffset >= offset && $0.size > 0 }),
+            segment.nextOffset <= limit
+        else { return nil }
         return SegmentIntegrityScan(
             segment, isSealed: segment !== active, epochs: epochs, logStart: logStartOffset)
     }
@@ -39,17 +34,25 @@ extension PartitionLog {
     /// Returns true if the scanned segment is still part of the log and unchanged.
     public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
 
-    /// Records that `scan` has found no corruption in its segment. From now on, the lookup of an offset skips the
-    /// corrupt bytes that the scan has found below the log start offset.
+    /// Returns the path of the segment file that contains `offset`.
+    public func segmentPath(at offset: Offset) -> String {
+        segments[segmentIndex(for: offset)].path(.log)
+    }
+
+    /// Records the corrupt ranges that `scan` has found so far. Reads then fail in these ranges, and lookups skip them.
+    public func recordDamage(of scan: SegmentIntegrityScan) {
+        guard let segment = segment(of: scan) else { return }
+        for found in scan.damage { segment.damage.merge(found) }
+    }
+
+    /// Records the result of a complete scan, which supersedes the results of earlier scans of the segment.
     ///
     /// The log's manifest file may list some of the segment's batches as unverified, for example because Apache Kafka
     /// wrote them. In that case, this method replaces the segment's spans in the manifest with the results of the scan.
     public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan) else { return }
-        let found = scan.deletedDamage.filter { new in
-            !segment.damage.contains { $0.bytes.overlaps(new.bytes) }
-        }
-        segment.damage = (segment.damage + found).sorted { $0.start.position < $1.start.position }
+        segment.damage.removeAll(where: \.isFoundByScrubber)
+        recordDamage(of: scan)
         guard segment.spans.hasUnverified, segment.damage.isEmpty,
             segment.baseOffset < local.syncedSpan.end.segment
         else { return }
@@ -66,59 +69,28 @@ extension PartitionLog {
         }
     }
 
-    /// Starts to repair a corrupt segment. If that segment is the active segment, this method first rolls the log. No
-    /// segment is deleted or compacted during the repair. Returns nil if the segment is no longer part of the log, or
-    /// if a compaction or another repair is running.
+    /// Rebuilds an index file that `scan` has found corrupt. Returns false if the segment has changed since the scan.
     ///
-    /// - Parameter isCompacted: True if any replica may have compacted the segment. See `SegmentRepairTask`.
-
-    public func beginRepair(
-        _ scan: SegmentIntegrityScan, isCompacted: Bool = false, now: Timestamp
-    ) throws(LogError) -> SegmentRewriteJob? {
-        try checkOpen()
-        guard cleaning == nil, let segment = segment(of: scan) else { return nil }
-        let isCompacted = isCompacted || self.isCompacted(from: segment.baseOffset)
-        if segment.isMissing {
-            return try beginJob(repairTask(for: segment, isCompacted: isCompacted))
+    /// Blocks on disk I/O. The scan has just verified the segment's batches, so they are normally in the page cache.
+    public func rebuildIndex(at path: String, of scan: SegmentIntegrityScan, now: Timestamp)
+        throws(LogError) -> Bool
+    {
+        guard !isClosed, let segment = segment(of: scan), segment !== active else { return false }
+        let (size, nextOffset, recordsEnd) = (segment.size, segment.nextOffset, segment.recordsEnd)
+        defer {
+            (segment.size, segment.nextOffset, segment.recordsEnd) = (size, nextOffset, recordsEnd)
+            segment.release()
         }
-        if segment === active { try roll(now: now) }
-        return try beginJob(
-            SegmentRepairTask(
-                CleaningPlan.SourceSegment(segment), isCompacted: isCompacted,
-                aborted: try segment.storedAbortedTransactions(), in: directory, epochs: epochs,
-                indexInterval: configuration.indexIntervalBytes, on: fileSystem))
-    }
-
-    /// Starts a repair of the log's segments. Blocks briefly on disk I/O.
-    ///
-    /// The method first flushes the log and updates the log's manifest file, for two reasons:
-    /// - The manifest file must list all lost offset ranges before the repair starts.
-    /// - The manifest file stores the last synced position, which must not lie inside a segment that the repair
-    ///   replaces. The flush moves that position to the end of the log.
-    func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
-        try complete(prepareFlush())
-        try local.storeManifest(by: .now)
-        guard local.manifest.head.syncedPoint == active.spans.end else {
-            throw .file(
-                FileError(
-                    .noSpace, operation: "write", path: local.manifest.path,
-                    reason: "No space left on device"))
+        if path == segment.path(.transactionIndex) {
+            segment.transactionIndex = TransactionIndex(path: path, on: fileSystem, isNew: false)
+            try rebuildTransactionIndexes(now: now) { $0 === segment }
+            local.spansChanged(in: segment.offsets)
+        } else {
+            try segment.rebuildIndexes(below: nextOffset, configuration.indexIntervalBytes)
+            for file in try segment.seal() {
+                try syncing { () throws(FileError) in try file.sync() }
+            }
         }
-        let job = SegmentRewriteJob(task, local.manifest, on: fileSystem)
-        cleaning = job
-        return job
-    }
-}
-
-extension Segment {
-    /// Returns the aborted transactions in the segment's transaction index, or an empty list if the index is corrupt.
-    fileprivate func storedAbortedTransactions() throws(LogError) -> [AbortedTransaction] {
-        do throws(LogError) {
-            return try transactionIndex.transactions()
-        } catch .corruptFile {
-            return []
-        } catch {
-            throw error
-        }
+        return true
     }
 }

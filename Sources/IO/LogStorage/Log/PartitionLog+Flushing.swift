@@ -44,7 +44,7 @@ extension PartitionLog {
         // - The log has offset gaps that still need to be checked against another replica. The log may have lost its
         //   first segment. Overwriting the stored start offset would destroy the only evidence of that loss.
         if partition != .metadata, !needsGapConfirmation {
-            local.manifest.edit { $0.startOffset = earliestOffset }
+            copyStartOffsetToManifest()
         }
         try local.prepareManifest()
         guard hasUnsaved else {
@@ -130,7 +130,7 @@ extension PartitionLog {
         flushState.epochsSaved = max(flushState.epochsSaved, epochsChanged)
         // Keep the recovery point at or before the first corrupt batch, so that every startup scans that batch and
         // detects the corruption again.
-        let corrupt = health.damagedRanges.first { $0.cause == .corrupt }?.offsets.lowerBound
+        let corrupt = firstUnreplayedOffset
         recoveryPoint = max(recoveryPoint, min(end, corrupt ?? end))
     }
 

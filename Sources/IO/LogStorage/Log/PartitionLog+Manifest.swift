@@ -9,6 +9,16 @@ extension PartitionLog {
     /// The in-memory copy of the manifest's head.
     public var manifestHead: ManifestHead { local.manifest.head }
 
+    /// Sets a field of the manifest's head. If the value has changed, stores the manifest unless the disk is full.
+    func setManifestField<Value: Equatable>(
+        _ field: WritableKeyPath<ManifestHead, Value>, to value: Value,
+        by deadline: ManifestFile.Deadline
+    ) throws(LogError) {
+        guard manifestHead[keyPath: field] != value else { return }
+        local.manifest.edit { $0[keyPath: field] = value }
+        if isOnDisk { try local.storeManifestIfPossible(by: deadline) }
+    }
+
     // MARK: Health
 
     /// The known problems of this replica's log: lost records, and offset ranges that are missing or corrupt.
@@ -30,28 +40,33 @@ extension PartitionLog {
         }
         var health = ReplicaHealth(
             loss: loss, damagedRanges: ranges.filter { $0.offsets.upperBound > logStartOffset },
-            corruptRanges: corruptRanges.filter { $0.to > logStartOffset },
             unconfirmedGaps: unconfirmedGaps)
-        (health.hasMissedCompaction, health.isRepairedByRebuild) = (
-            needsRebuild, isRepairedByRebuild
-        )
+        health.suspectedRanges = suspectedRanges.filter { $0.upperBound > logStartOffset }
+        (health.hasMissedCompaction, health.repairState) = (needsRebuild, repairState)
         return health
     }
 
-    /// True if this log is damaged and will be rebuilt. The scrubber makes this decision. The log itself only stores
-    /// the value and reports it in `health`.
-    public var isRepairedByRebuild: Bool {
-        get { local.isRepairedByRebuild }
-        set { local.isRepairedByRebuild = newValue }
+    /// The progress of the repair of the damaged ranges. The broker sets the value, and the log only stores it.
+    public var repairState: RepairState {
+        get { local.repairState }
+        set { local.repairState = newValue }
     }
 
-    /// The corrupt offset ranges that the scrubber is checking or repairing. The broker sets this property, and the log
-    /// never adds a range by itself.
-    ///
-    /// Reading this property is cheaper than reading `health`, which examines the log's segments.
-    public var corruptRanges: [CorruptRange] {
-        get { local.corruptRanges }
-        set { local.corruptRanges = newValue }
+    /// The ranges that the scrubber still has to check. The broker sets the value, and the log only stores it.
+    public var suspectedRanges: [Range<Offset>] {
+        get { local.suspectedRanges }
+        set { local.suspectedRanges = newValue }
+    }
+
+    /// True if `health` may list a damaged or a suspected range. Unlike `health`, the value examines no segment.
+    public var mayBeDamaged: Bool { repairState != .unneeded || !suspectedRanges.isEmpty }
+
+    /// The start of the first corrupt range that recovery has found. The producer state lacks that range's batches.
+    var firstUnreplayedOffset: Offset? {
+        segments.flatMap(\.damage).first {
+            !$0.isFoundByScrubber && $0.end.offset > logStartOffset
+        }?
+        .start.offset
     }
 
     /// The evidence that the log may have lost acknowledged records, or nil if there is no such evidence. `health.loss`
@@ -120,9 +135,7 @@ extension PartitionLog {
     /// Records in the manifest whether the partition has other replicas. If it has, log recovery truncates corrupt
     /// batches at the end of the log, because the replica can fetch them again.
     public func setHasOtherReplicas(_ hasOtherReplicas: Bool) throws(LogError) {
-        guard local.manifest.head.hasOtherReplicas != hasOtherReplicas else { return }
-        local.manifest.edit { $0.hasOtherReplicas = hasOtherReplicas }
-        if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
+        try setManifestField(\.hasOtherReplicas, to: hasOtherReplicas, by: .nextCheckpoint)
     }
 
     /// Stores in the log's manifest file which log directory has this log's journal. If the log is later moved to
@@ -130,9 +143,7 @@ extension PartitionLog {
     ///
     /// The change becomes durable with the log's next sync.
     public func setJournalDirectory(_ directory: DirectoryID) throws(LogError) {
-        guard local.manifest.head.journalDirectory != directory else { return }
-        local.manifest.edit { $0.journalDirectory = directory }
-        if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }
+        try setManifestField(\.journalDirectory, to: directory, by: .nextFlush)
     }
 
     // MARK: The start offset
@@ -146,6 +157,9 @@ extension PartitionLog {
         return min(earliestOffset, unsynced?.previous ?? earliestOffset)
     }
 
+    /// Sets the start offset in the in-memory manifest to `earliestOffset`. The caller must store the manifest.
+    func copyStartOffsetToManifest() { local.manifest.edit { $0.startOffset = earliestOffset } }
+
     /// Writes the log start offset to the log's manifest file. The next flush makes that write durable
     /// (docs/design/storage.md).
     ///
@@ -155,7 +169,7 @@ extension PartitionLog {
     /// - Parameter previous: The log start offset before its last change.
     public func persistLogStart(after previous: Offset) throws(LogError) {
         guard earliestOffset > min(previous, local.manifest.head.startOffset) else { return }
-        local.manifest.edit { $0.startOffset = earliestOffset }
+        copyStartOffsetToManifest()
         guard isOnDisk else { return }
         let write: UInt64?
         do throws(LogError) {
@@ -179,7 +193,7 @@ extension PartitionLog {
     /// Returns true if the offset has advanced. The next flush makes the new offset durable.
     public func inheritStartOffset(of source: PartitionLog) throws(LogError) -> Bool {
         guard try advanceLogStart(to: source.earliestOffset) else { return false }
-        local.manifest.edit { $0.startOffset = earliestOffset }
+        copyStartOffsetToManifest()
         if isOnDisk { try local.storeManifest(by: .nextFlush) }
         return true
     }
@@ -226,13 +240,9 @@ extension PartitionLog {
 
     /// Durably records whether this replica must rebuild its log. Blocks briefly on disk I/O.
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
-        guard self.needsRebuild != needsRebuild else { return }
-        local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // Write `needsRebuild` to the manifest file, unless the disk is full.
-        //
-        // Skipping the write is safe. The flag must be on disk only once this follower appends a batch with an offset
-        // gap. That append also writes the manifest file, including the flag.
-        if isOnDisk { try local.storeManifestIfPossible(by: .now) }
+        // A full disk may skip the write. The flag must be on disk only once this follower appends a batch with an
+        // offset gap, and that append also writes the manifest.
+        try setManifestField(\.needsRebuild, to: needsRebuild, by: .now)
     }
 
     /// True if the log has an offset gap, or if this broker has not yet verified that all batches have consecutive

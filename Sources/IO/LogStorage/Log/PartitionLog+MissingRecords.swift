@@ -7,8 +7,8 @@ internal import Records
 /// The methods that handle records that are missing from the log (docs/design/storage.md).
 ///
 /// The log represents each range of missing offsets by a placeholder, which is a segment without files. Reading an
-/// offset in that range fails. The log start offset does not skip the range. A repair later replaces the placeholder
-/// with a real segment.
+/// offset in that range fails. The log start offset does not skip the range. The placeholder stays until a rebuild
+/// replaces the log, or until an operator accepts the loss.
 extension PartitionLog {
     /// Inserts a placeholder for the missing records at `offsets`. The range must start either directly after the last
     /// remaining batch of a segment, or before the log's first segment.
@@ -137,16 +137,7 @@ extension PartitionLog {
         try markUnreliable(skipped.offsets.lowerBound..<logEndOffset)
     }
 
-    // MARK: Replacement
-
-    /// Returns the task that restores missing records from another replica's batches.
-    ///
-    /// - Parameter placeholder: The placeholder for the missing records.
-    func repairTask(for placeholder: Segment, isCompacted: Bool) -> MissingRecordsRepairTask {
-        MissingRecordsRepairTask(
-            placeholder, logStart: logStartOffset, isCompacted: isCompacted, epochs: epochs,
-            configuration: configuration)
-    }
+    // MARK: Accepting a loss
 
     /// Fills the offsets of all missing records with empty batches, and aborts the transactions whose markers are
     /// missing. This change cannot be undone. Blocks on disk I/O.
@@ -155,9 +146,9 @@ extension PartitionLog {
         while let missing = health.missingRanges.first {
             let placeholder = segments[segmentIndex(for: missing.offsets.lowerBound)]
             let previous = segments.last { $0.baseOffset < placeholder.baseOffset && $0.size > 0 }
-            var task = repairTask(for: placeholder, isCompacted: false)
-            try task.acceptLoss(
-                stillOpen: try readSnapshot(placeholder.nextOffset, now)?.open ?? [],
+            let task = try AcceptedLossTask(
+                placeholder, stillOpen: try readSnapshot(placeholder.nextOffset, now)?.open ?? [],
+                epochs: epochs, indexInterval: configuration.indexIntervalBytes,
                 timestamp: max(previous?.maxTimestamp ?? .none, Timestamp(0)))
             local.manifest.raiseTombstoneRemovalEnd(to: placeholder.nextOffset)
             let job = try beginJob(task)
@@ -168,5 +159,21 @@ extension PartitionLog {
             let removal = try replaceSegments(group, of: job, now: now)
             try onDisk { () throws(FileError) in try removal?.perform(on: fileSystem) }
         }
+    }
+
+    /// Flushes the log and stores its manifest, and then starts `task`. The manifest must list all missing ranges, and
+    /// its synced point must not lie inside a segment that the task replaces.
+    private func beginJob(_ task: AcceptedLossTask) throws(LogError) -> SegmentRewriteJob {
+        try complete(prepareFlush())
+        try local.storeManifest(by: .now)
+        guard local.manifest.head.syncedPoint == active.spans.end else {
+            throw .file(
+                FileError(
+                    .noSpace, operation: "write", path: local.manifest.path,
+                    reason: "No space left on device"))
+        }
+        let job = SegmentRewriteJob(task, local.manifest, on: fileSystem)
+        cleaning = job
+        return job
     }
 }

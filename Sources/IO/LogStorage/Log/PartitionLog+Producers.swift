@@ -120,8 +120,7 @@ extension PartitionLog {
         flushState.bytesSinceSnapshot = 0
         // Take no snapshot while the log has corrupt batches, because the producer state lacks the updates from these
         // batches.
-        guard snapshots.last ?? .none < end, !lacksProducerState,
-            !health.damagedRanges.contains(where: { $0.cause == .corrupt })
+        guard snapshots.last ?? .none < end, !lacksProducerState, firstUnreplayedOffset == nil
         else { return }
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(end))
         let written = try onDisk { () throws(FileError) in

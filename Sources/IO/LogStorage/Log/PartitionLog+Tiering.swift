@@ -272,7 +272,7 @@ extension PartitionLog {
 
         remoteStartOffset = start
         try markTiered()
-        local.manifest.edit { $0.startOffset = start }
+        copyStartOffsetToManifest()
         try local.storeManifest(by: .nextFlush)
         epochs = source.epochs
         epochs.truncateEnd(at: logEndOffset)

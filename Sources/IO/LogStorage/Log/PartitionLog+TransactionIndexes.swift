@@ -68,18 +68,6 @@ extension PartitionLog {
         }
     }
 
-    /// Rebuilds the producer state and the transaction indexes after a segment was repaired. Recovery had computed them
-    /// without that segment's corrupt batches. Blocks on disk I/O.
-    func restoreProducers(afterRepairing repaired: Segment, now: Timestamp) throws(LogError) {
-        guard configuration.tracksProducers else { return }
-        try rebuildTransactionIndexes(now: now) {
-            $0 === repaired || $0.baseOffset > repaired.baseOffset && $0.nextOffset > recoveryPoint
-        }
-        try loadProducers(upTo: logEndOffset, now: now)
-        try findUndecidedOffsets(now: now)
-        local.spansChanged()
-    }
-
     /// Returns the producer state at the start of `segment`, without changing the log's own producer state.
     ///
     /// - Parameter earlier: The state at a lower offset, which is used unless a snapshot is closer.

@@ -56,7 +56,7 @@ extension PartitionLog {
         if gap.upperBound == segments[0].baseOffset {
             start = max(gap.lowerBound, offsets.lowerBound)
             logStartOffset = start
-            local.manifest.edit { $0.startOffset = start }
+            copyStartOffsetToManifest()
         }
         try insertPlaceholder(for: start..<gap.upperBound, now: now)
         local.spansChanged(in: start..<gap.upperBound)

@@ -72,7 +72,7 @@ public final class PartitionLog {
     public internal(set) var cleanedUpTo = Offset.zero
     /// The offset below which the log is known to have no obsolete batch.
     var obsoleteSearchStart = Offset.zero
-    /// The running compaction or repair.
+    /// The running compaction.
     var cleaning: SegmentRewriteJob?
 
     var state = State.absent

@@ -31,10 +31,8 @@ final class LocalLog {
     var unconfirmedOffsets: Range<Offset>? {
         didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
     }
-    /// The log's corrupt offset ranges. The scrubber is checking or repairing these ranges.
-    var corruptRanges: [CorruptRange] = []
-    /// True if the log scrubber has decided to repair the `corruptRanges` by rebuilding the whole log from the leader.
-    var isRepairedByRebuild = false
+    var suspectedRanges: [Range<Offset>] = []
+    var repairState = RepairState.unneeded
 
     init(in directory: String, id: LogIdentity, on fileSystem: any FileSystem, now: Timestamp) {
         self.directory = directory

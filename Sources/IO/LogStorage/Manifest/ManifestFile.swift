@@ -407,7 +407,7 @@ final class ManifestFile: Sendable {
 
     // MARK: Swapping segments
 
-    /// Durably records in the log's manifest file that a compaction or a repair is about to replace the segments in
+    /// Durably records in the log's manifest file that a compaction is about to replace the segments in
     /// `offsets`. Without this record, recovery would expect the old segments, and would report their replacement as
     /// data loss. Any thread may call this method.
     func beginSwap(of offsets: Range<Offset>) throws(LogError) {

@@ -55,7 +55,7 @@ final class Segment {
     /// The check happens when a sparse span is first read. It compares the span's digest with the digest in the
     /// manifest.
     var verifiedSpans: Set<Int> = []
-    /// The corrupt ranges that recovery has found and kept, in ascending order.
+    /// The corrupt ranges that recovery or the scrubber has found, in ascending order.
     var damage: [SegmentDamage] = []
     var recents = RecentBatchPositions()
     var hints = ReadPositionCache()

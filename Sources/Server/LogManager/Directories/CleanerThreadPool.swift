@@ -2,10 +2,10 @@ package import Model
 internal import Ports
 internal import Synchronization
 
-/// The threads of one log directory that compact, scrub and repair logs (`log.cleaner.threads`, decision 0510). A
+/// The threads of one log directory that compact and scrub logs (`log.cleaner.threads`, decision 0510). A
 /// thread starts on its first use. Usable from any thread.
 ///
-/// Each compaction, scrub or repair is a job that consists of blocking steps. The pool runs the steps of different logs
+/// Each compaction or scrub is a job that consists of blocking steps. The pool runs the steps of different logs
 /// in parallel, and gives two ordering guarantees:
 ///
 /// - The steps of one log run in order, even if the number of threads changes. An aborted job therefore removes its
@@ -18,7 +18,7 @@ internal import Synchronization
 /// at a time.
 package final class CleanerThreadPool: Sendable {
     private struct State {
-        /// The threads that have been started. Compactions, scrubs and repairs run on these threads in small steps, and
+        /// The threads that have been started. Compactions and scrubs run on these threads in small steps, and
         /// `stepCount` is the number of steps that are queued or running on a thread.
         var threads: [(flusher: any Flusher, stepCount: Int)] = []
         /// For each log with queued or running work, the thread that does the work and the number of unfinished work
@@ -48,8 +48,7 @@ package final class CleanerThreadPool: Sendable {
         self.makeThread = makeThread
     }
 
-    /// Runs one blocking step of background work for the log `name` on a thread of the pool. The work is a compaction,
-    /// a check for corruption (scrub) or a repair.
+    /// Runs one blocking step of a compaction or a scrub of the log `name` on a thread of the pool.
     ///
     /// - Parameter threadCount: The current value of `log.cleaner.threads`.
     package func perform(

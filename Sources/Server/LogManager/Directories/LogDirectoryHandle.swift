@@ -21,7 +21,7 @@ package final class LogDirectoryHandle: Sendable {
     let writer: any Flusher
     /// The thread for slow background work, such as deleting and copying files.
     package let background: any Flusher
-    /// The threads for compaction, scrubbing and repair.
+    /// The threads for compaction and scrubbing.
     package let cleanerThreads: CleanerThreadPool
     /// The directory's journal. If the value is nil, each log makes its appends durable by syncing its own segment
     /// file.

@@ -13,7 +13,7 @@ internal import Telemetry
 ///
 /// The checker fetches the offsets of each gap from other replicas. A follower fetches from the leader, and a leader
 /// fetches from all other replicas. `GapComparison` decides whether the local log should have the fetched records. If
-/// it should, the checker marks the records as missing, and the log scrubber repairs the log. Otherwise, the gap is
+/// it should, the checker marks the records as missing, which leads to a rebuild. Otherwise, the gap is
 /// harmless.
 ///
 /// The checker handles one partition at a time. It is confined to the shard's event loop.
@@ -227,6 +227,6 @@ final class GapChecker {
         } catch {
             partition.storageFailed(error)
         }
-        replicaManager.corruptionListener?.watchDamagedRanges(of: partition.key)
+        partition.checkForDamage()
     }
 }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogStorage
 internal import Model
 internal import Ports
 internal import Records
@@ -7,52 +8,58 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// A leadership transfer away from a leader whose log has a corrupt range. The leader looks for an ISR member with an
-/// intact copy of those records and proposes it as successor, so that clients can read there during the repair.
-/// Confined to the partition's event loop.
+/// One attempt to move the leadership away from a leader whose log has damaged ranges. The leader looks for an ISR
+/// member that can read one of these ranges, and proposes it as successor. The former leader then rebuilds its log.
 ///
-/// The leader stays if no replica is intact, if the controller rejects the change (as Kafka's controllers do), or on
-/// timeout.
+/// The leader stays if it finds no such member, or if the controller rejects the change, as Kafka's controllers do.
+/// Confined to the partition's event loop.
 final class LeadershipTransfer {
-    /// The timeout for the proposed leader change to appear in the metadata.
-    private static let timeout = Duration.seconds(5)
+    /// The maximum number of damaged ranges that the leader fetches from each replica.
+    private static let rangesMax = 4
 
     private let partition: Partition
-    /// The first offset of the corrupt range.
-    private let offset: Offset
-    private unowned let replicaManager: ReplicaManager
-    private var context: ShardContext { replicaManager.context }
     private let reader: ReplicaReader
-    /// The ISR members that have not been tried as the new leader yet. The last element is tried next.
-    private var candidates: [BrokerID]
-    private var timer: TimerID?
-    private let completion: () -> Void
-    private var isDone = false
+    /// The fetches that have not been tried yet. The last element is tried next.
+    private var candidates: [(replica: BrokerID, offset: Offset)] = []
+    /// The end of the missing records at the log start offset, for each replica that has reported such records.
+    private var missingEnds: [BrokerID: Offset] = [:]
+    private let proposed: () -> Void
+    private(set) var isDone = false
 
-    init(
-        _ partition: Partition, at offset: Offset, replicaManager: ReplicaManager,
-        completion: @escaping () -> Void
-    ) {
+    /// - Parameter proposed: Called if the leader has proposed a successor.
+    init(_ partition: Partition, proposed: @escaping () -> Void) {
         self.partition = partition
-        self.offset = offset
-        self.replicaManager = replicaManager
-        self.completion = completion
-        reader = ReplicaReader(partition, replicaManager: replicaManager)
-        let state = partition.assigned
-        candidates = state.replicas.filter {
-            $0 != replicaManager.context.nodeID && state.inSyncReplicas.contains($0)
-        }.reversed()
+        self.proposed = proposed
+        reader = ReplicaReader(partition, replicaManager: partition.replicaManager)
+        let (state, start) = (partition.assigned, partition.log.logStartOffset)
+        let offsets = partition.log.health.damagedRanges.prefix(Self.rangesMax)
+            .map { max($0.offsets.lowerBound, start) }
+        for replica in state.replicas where replica != partition.context.nodeID {
+            if state.inSyncReplicas.contains(replica) {
+                candidates += offsets.reversed().map { (replica, $0) }
+            } else if offsets.first == start {
+                // A replica outside the ISR cannot take over, but `skipMissingLogStart` needs its response.
+                candidates.insert((replica, start), at: 0)
+            }
+        }
     }
 
-    /// Fetches the corrupt range from the next candidate to check whether its copy is intact.
-    func begin() {
-        guard partition.leader != nil, let candidate = candidates.popLast() else { return end() }
-        reader.read(from: offset, at: candidate) { [weak self] result in
-            guard let self, !self.isDone else { return }
+    func tryNextCandidate() {
+        guard partition.leader != nil, let (replica, offset) = candidates.popLast() else {
+            end()
+            return partition.skipMissingLogStart(missingEnds: missingEnds)
+        }
+        reader.read(from: offset, at: replica) { [weak self] result in
+            guard let self, !isDone else { return }
             switch result {
-            case .success(let bytes) where Self.isIntact(bytes): self.propose(candidate)
-            case .success, .failure: self.begin()
+            case .success(let bytes):
+                if Self.isIntact(bytes), propose(replica, at: offset) { return end() }
+            case .failure(let failure):
+                if offset == partition.log.logStartOffset {
+                    missingEnds[replica] = failure.missingEnd
+                }
             }
+            tryNextCandidate()
         }
     }
 
@@ -68,30 +75,21 @@ final class LeadershipTransfer {
         }
     }
 
-    private func propose(_ successor: BrokerID) {
-        guard let change = partition.leader?.handOver(to: successor) else { return end() }
-        context.node.log.info(
+    private func propose(_ successor: BrokerID, at offset: Offset) -> Bool {
+        guard let change = partition.leader?.handOver(to: successor) else { return false }
+        partition.context.node.log.info(
             "leadershipTransferProposed",
             [
                 "partition": partition.name, "to": successor.rawValue,
                 "corruptOffset": offset.rawValue,
             ])
-        replicaManager.propose(change, for: partition)
-        timer = context.loop.scheduleTimer(at: context.loop.now + Self.timeout) { [weak self] in
-            self?.timer = nil
-            self?.end()
-        }
+        partition.replicaManager.propose(change, for: partition)
+        proposed()
+        return true
     }
 
-    /// Ends the transfer because this replica is no longer the leader or the attempt has failed.
     func end() {
-        guard !isDone else { return }
         isDone = true
         reader.close()
-        if let timer { context.loop.cancelTimer(timer) }
-        timer = nil
-        // Call `completion` only at the end of this event loop iteration. The caller may be in the middle of changing
-        // this replica from leader to follower.
-        context.loop.atEndOfIteration { [completion] in completion() }
     }
 }

@@ -8,19 +8,14 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// A background task that finds and repairs corruption in the logs of one event loop. The scrubber runs only on that
-/// event loop, and performs its disk I/O on the log cleaner threads of each log directory.
+/// A background task that finds corruption in the logs of one event loop. The scrubber runs only on that event loop,
+/// and reads on the log cleaner threads of each log directory.
 ///
-/// The scrubber rereads inactive segments at a limited rate, one segment at a time in each directory. It handles
-/// corrupt records as follows:
-///
-/// - A follower copies the records from its leader.
-/// - A leader first transfers its leadership to an ISR member with an intact log. If the transfer fails, the leader
-///   copies the records from the other replicas.
-/// - If no replica has the records, the scrubber logs the error once, and the log stays in use.
+/// The scrubber rereads inactive segments at a limited rate, one segment at a time in each directory. It rebuilds
+/// corrupt index files, and marks corrupt batches as damaged ranges of their log, which the `DamageMonitor` handles.
 final class LogScrubber {
     /// The state of the scrubber's integrity check of one log segment.
-    final class SegmentScrub {
+    private final class SegmentScrub {
         let partition: Partition
         /// The log directory that contained the segment when this check began. The value does not change if the replica
         /// moves to another directory.
@@ -29,15 +24,15 @@ final class LogScrubber {
         /// property to continue with the directory's next segment.
         let directory: LogDirectoryHandle
         var scan: SegmentIntegrityScan
-        var repair: SegmentRepair?
-        /// The leader epoch in which the repair began.
-        var leaderEpoch = LeaderEpoch.none
+        /// The log that contains the segment. A move or a rebuild may replace the partition's log during the check.
+        let log: PartitionLog
 
         init(_ partition: Partition, _ scan: SegmentIntegrityScan, in directory: LogDirectoryHandle)
         {
             self.partition = partition
             self.directory = directory
             self.scan = scan
+            log = partition.log
         }
     }
 
@@ -50,14 +45,15 @@ final class LogScrubber {
     }
 
     /// The key that identifies one segment of a partition's log.
-    struct SegmentKey: Hashable {
+    private struct SegmentKey: Hashable {
         let key: PartitionKey
         let baseOffset: Offset
     }
 
-    unowned let replicaManager: ReplicaManager
-    var context: ShardContext { replicaManager.context }
-    let metrics: ScrubMetrics
+    private unowned let replicaManager: ReplicaManager
+    private var context: ShardContext { replicaManager.context }
+    private let metrics: ScrubMetrics
+    let damageMonitor: DamageMonitor
     let gapChecker: GapChecker
     private var rounds: [DirectoryID: ScrubRound] = [:]
     private var runs: [DirectoryID: SegmentScrub] = [:]
@@ -71,20 +67,12 @@ final class LogScrubber {
     /// segments. If a read finds corruption in an unsynced segment, the scrubber first advances the recovery point,
     /// which syncs that segment.
     private var checkpointing: Set<PartitionKey> = []
-    /// The segment faults that the scrubber has logged and that are not resolved yet.
-    let findings: ScrubFindings
-    /// The leadership transfers in progress, by partition. A leader starts such a transfer when its log has corrupt
-    /// records.
-    var leadershipTransfers: [PartitionKey: LeadershipTransfer] = [:]
-    var damageWatches: [PartitionKey: DamageWatch] = [:]
-    /// The corrupt offsets that the health reports list. A partition has an entry while its report timer runs.
-    var reportedCorruption: [PartitionKey: [Range<Offset>]] = [:]
 
     init(replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
         gapChecker = GapChecker(replicaManager)
         metrics = ScrubMetrics(registry: replicaManager.context.node.metrics)
-        findings = ScrubFindings(replicaManager, metrics: metrics)
+        damageMonitor = DamageMonitor(replicaManager, metrics: metrics)
     }
 
     /// Starts a scrub round every `log.scrub.interval.ms`.
@@ -115,8 +103,7 @@ final class LogScrubber {
         guard !context.isClosed, let partition = replicaManager.partitions[key] else { return }
         let segment = SegmentKey(key: key, baseOffset: range.lowerBound)
         guard urgent.count < Self.urgentMax, !urgent.contains(segment) else { return }
-        partition.addCorruptRange(
-            CorruptRange(from: range.lowerBound, to: range.upperBound, isSuspected: true))
+        partition.suspect(range)
         urgent.append(segment)
         if runs[partition.directory.id] == nil { scrubNext(in: partition.directory) }
     }
@@ -131,7 +118,9 @@ final class LogScrubber {
         {
             guard let partition = replicaManager.partitions[segment.key] else { continue }
             let (log, offset) = (partition.log, segment.baseOffset)
-            guard offset >= log.logStartOffset, offset < log.logEndOffset else {
+            guard offset >= log.logStartOffset, offset < log.logEndOffset,
+                !log.health.damagedRanges.contains(where: { $0.offsets.contains(offset) })
+            else {
                 urgent.removeAll { $0 == segment }
                 partition.clearSuspectedRanges(in: offset..<offset.next)
                 continue
@@ -184,7 +173,7 @@ final class LogScrubber {
     }
 
     /// Starts the next urgent check in `directory`, or else scrubs the next segment of the regular round.
-    func scrubNext(in directory: LogDirectoryHandle) {
+    private func scrubNext(in directory: LogDirectoryHandle) {
         runs[directory.id] = nil
         guard !context.isClosed, !directory.isOffline, !directory.isFull else {
             rounds[directory.id] = nil
@@ -235,19 +224,19 @@ final class LogScrubber {
         _ outcome: Result<SegmentIntegrityScan.Progress, LogError>
     ) {
         guard !context.isClosed else { return }
+        guard run.partition.log === run.log else { return scrubNext(in: run.directory) }
         run.scan = scan
         switch outcome {
         case .success(.inProgress(let bytes)): throttle(run, after: bytes) { $0.step($1) }
         case .success(.intact(let bytes)):
             clearSuspectedRanges(run)
-            findings.remove(segmentKey(of: run))
             do throws(LogError) {
                 try run.partition.log.segmentVerified(scan)
             } catch {
                 run.partition.storageFailed(error)
             }
             // These bytes may have stopped the compaction. Lookups skip them from now on.
-            if !scan.deletedDamage.isEmpty {
+            if !scan.damage.isEmpty {
                 replicaManager.corruptionListener?.corruptionRepaired(in: run.partition.key)
             }
             throttle(run, after: bytes) { $0.scrubNext(in: $1.directory) }
@@ -259,6 +248,7 @@ final class LogScrubber {
             scrubNext(in: run.directory)
         case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
         case .failure(let error):
+            clearSuspectedRanges(run)
             // A read error normally takes the log directory offline, so that the broker also stops writing to the
             // failing disk.
             run.partition.storageFailed(error)
@@ -266,8 +256,48 @@ final class LogScrubber {
         }
     }
 
+    private func handleCorruption(
+        _ corruption: SegmentIntegrityScan.Corruption, _ run: SegmentScrub
+    ) {
+        let (partition, log) = (run.partition, run.log)
+        guard !partition.isOffline, log.containsSegment(run.scan) else {
+            clearSuspectedRanges(run)
+            return scrubNext(in: run.directory)
+        }
+        // Adjacent corrupt batches are logged only once.
+        let isKnown = log.health.damagedRanges.contains {
+            $0.offsets.lowerBound <= corruption.offset && corruption.offset <= $0.offsets.upperBound
+        }
+        if !isKnown || !corruption.isInRecords {
+            context.node.log.error(
+                "segmentCorrupt",
+                [
+                    "partition": partition.name, "file": corruption.path,
+                    "from": corruption.offset.rawValue, "cause": corruption.reason,
+                ])
+        }
+        guard corruption.isInRecords else { return rebuildIndex(at: corruption.path, run) }
+        log.recordDamage(of: run.scan)
+        partition.clearSuspectedRanges(in: run.scan.baseOffset..<corruption.end)
+        partition.checkForDamage()
+        step(run)
+    }
+
+    private func rebuildIndex(at path: String, _ run: SegmentScrub) {
+        clearSuspectedRanges(run)
+        do throws(LogError) {
+            if try run.log.rebuildIndex(at: path, of: run.scan, now: context.loop.wallTime) {
+                damageMonitor.reportRepair(of: path, in: run.partition)
+                replicaManager.corruptionListener?.corruptionRepaired(in: run.partition.key)
+            }
+        } catch {
+            run.partition.storageFailed(error)
+        }
+        scrubNext(in: run.directory)
+    }
+
     /// Clears the suspected corrupt ranges in a segment that the scrubber has scanned.
-    func clearSuspectedRanges(_ run: SegmentScrub) {
+    private func clearSuspectedRanges(_ run: SegmentScrub) {
         run.partition.clearSuspectedRanges(in: run.scan.baseOffset..<run.scan.nextOffset)
     }
 
@@ -282,9 +312,5 @@ final class LogScrubber {
             guard let self, !self.context.isClosed else { return }
             next(self, run)
         }
-    }
-
-    func segmentKey(of run: SegmentScrub) -> SegmentKey {
-        SegmentKey(key: run.partition.key, baseOffset: run.scan.baseOffset)
     }
 }

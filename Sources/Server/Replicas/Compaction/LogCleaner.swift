@@ -169,7 +169,7 @@ package final class LogCleaner {
         }
     }
 
-    /// Allows a log to be compacted again after its corrupt segments were repaired.
+    /// Allows a log to be compacted again after its corrupt files were replaced.
     package func markRepaired(_ key: PartitionKey) { uncleanable[key] = nil }
 
     // MARK: Compacting
@@ -199,7 +199,6 @@ package final class LogCleaner {
             guard swapIn(group, run) else { return }
             scheduleNextStep(run, after: bytes)
         case .success(.done(let outcome)): finish(run, outcome)
-        case .success(.needsBatches): preconditionFailure("compaction never fetches from replicas")
         case .success(.closed): abort(run)
         case .failure(let error):
             let isCurrent = run.isCurrent
@@ -232,7 +231,7 @@ package final class LogCleaner {
             return false
         }
         do throws(LogError) {
-            guard try partition.replaceSegments(group, of: run.job, .compaction) else {
+            guard try partition.replaceSegments(group, of: run.job) else {
                 abort(run)
                 return false
             }

@@ -11,8 +11,8 @@ internal import Telemetry
 
 /// The driver that writes a replica's future log, either to move the replica to another log directory (KIP-113) or to
 /// rebuild the replica from the leader. Like Kafka's `ReplicaAlterLogDirsThread`, the driver copies the current log
-/// into the future log. Once the future log has caught up, it replaces the current log. In a rebuild, the
-/// `ReplicaRebuilder` first fills the beginning of the future log with the leader's batches.
+/// into the future log. Once the future log has caught up, it replaces the current log. In a rebuild, a
+/// `LeaderSection` first fills the beginning of the future log.
 ///
 /// A background thread of the source directory reads the current log in chunks, and the event loop appends each chunk
 /// to the future log. The partition accepts no appends while the driver copies the last chunk, syncs the future log and
@@ -22,6 +22,10 @@ internal import Telemetry
 ///
 /// The partition's `ReplicaLifecycle` holds the state of the move or rebuild. Confined to the partition's event loop.
 package final class FutureReplica {
+    /// A function that starts the next step of filling the leader section of a rebuild, and returns false once that
+    /// section is complete. Each step ends with a call of `scheduleStep`, `copyChunk` or `appendFetched`.
+    typealias LeaderSection = (FutureReplica) -> Bool
+
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20
     static let retryBackoff = Duration.seconds(1)
@@ -32,9 +36,8 @@ package final class FutureReplica {
     package let log: PartitionLog
     private unowned let partition: Partition
     private let loop: any EventLoop
-    /// The component that rebuilds this replica from the leader. The value is nil for a move between log directories,
-    /// which copies only the local log.
-    let rebuilder: ReplicaRebuilder?
+    /// The value is nil for a move between log directories, which copies only the local log.
+    private let leaderSection: LeaderSection?
     private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
     private var waitsForRepair = false
@@ -49,9 +52,9 @@ package final class FutureReplica {
 
     init(
         _ log: PartitionLog, in directory: LogDirectoryHandle, of partition: Partition,
-        for rebuilder: ReplicaRebuilder?
+        with leaderSection: LeaderSection?
     ) {
-        self.rebuilder = rebuilder
+        self.leaderSection = leaderSection
         self.log = log
         self.directory = directory
         self.partition = partition
@@ -63,6 +66,7 @@ package final class FutureReplica {
     package var lag: Int64 { max(0, partition.log.logEndOffset - log.logEndOffset) }
 
     package var isMove: Bool { directory !== partition.directory }
+    var isRebuild: Bool { leaderSection != nil }
 
     /// True until the future log begins to replace the current log, or until this future replica is stopped.
     private var isCopying: Bool { !isStopped && !partition.lifecycle.isSwapping }
@@ -70,15 +74,12 @@ package final class FutureReplica {
     func start() { step() }
 
     /// Stops copying to the future log. The results of operations in flight are ignored.
-    func stop() {
-        isStopped = true
-        rebuilder?.attemptEnded()
-    }
+    func stop() { isStopped = true }
 
     /// Handles a truncation of the source log, or its restart at another offset.
     func sourceChanged() {
         // The local records that were to follow the section fetched from the leader may have been truncated.
-        guard rebuilder == nil else { return partition.abandonCopyFromLeader() }
+        guard !isRebuild else { return partition.abandonCopyFromLeader() }
         generation += 1
         guard isCopying else { return }
         let source = partition.log
@@ -110,17 +111,17 @@ package final class FutureReplica {
                     return sync(ticket)
                 }
             }
-            if rebuilder?.continueLeaderSection(of: self) == true { return }
+            if leaderSection?(self) == true { return }
             guard let isCaughtUp = withSourceLog(hasCaughtUp) else { return }
             guard !isCaughtUp else { return try syncOrBeginSwap() }
-            guard let slice = withSourceLog(readChunk) else { return }
-            guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
-            copy(slice)
+            copyChunk(next..<max(next, source.logEndOffset))
         }
     }
 
     /// The next offset to copy from the source log.
-    private var next: Offset { max(log.logEndOffset, rebuilder?.leaderSectionEnd ?? .zero) }
+    private var next: Offset {
+        max(log.logEndOffset, partition.lifecycle.rebuild?.replacement?.leaderSectionEnd ?? .zero)
+    }
 
     /// Returns true if the copy lacks at most one chunk of recently written records. The copy of a busy log is
     /// always a few records behind.
@@ -130,32 +131,39 @@ package final class FutureReplica {
         return try source.bytes(from: next, upTo: source.logEndOffset) <= Int64(Self.chunkBytesMax)
     }
 
-    private func readChunk() throws(LogError) -> LogSlice {
-        try partition.log.read(
-            from: next, upTo: partition.log.logEndOffset, maxBytes: Self.chunkBytesMax,
-            minOneBatch: true)
-    }
-
-    private func copy(_ slice: LogSlice) {
-        let (me, began) = (LoopBound(self, on: loop), generation)
-        partition.directory.background.perform {
-            let bytes: Result<SharedBytes, LogError>
-            do throws(LogError) {
-                bytes = .success(try slice.load())
-            } catch {
-                bytes = .failure(error)
-            }
-            me.post { $0.handleChunk(bytes, began) }
+    private func readChunk(_ offsets: Range<Offset>) -> LogSlice? {
+        withSourceLog { () throws(LogError) in
+            try partition.log.read(
+                from: offsets.lowerBound, upTo: offsets.upperBound, maxBytes: Self.chunkBytesMax,
+                minOneBatch: true)
         }
     }
 
-    private func handleChunk(_ bytes: Result<SharedBytes, LogError>, _ began: Int) {
+    /// Copies the first chunk of `offsets` from the source log, and schedules the next step.
+    func copyChunk(_ offsets: Range<Offset>) {
+        guard let slice = readChunk(offsets) else { return }
+        guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
+        let (me, began) = (LoopBound(self, on: loop), generation)
+        let check = partition.log.readCheck(for: slice)
+        partition.directory.background.perform {
+            let chunk = Result { () throws(LogError) -> Chunk in
+                let bytes = try slice.load()
+                return (bytes, check.verify(bytes))
+            }
+            me.post { $0.handleChunk(chunk, began) }
+        }
+    }
+
+    private typealias Chunk = (bytes: SharedBytes, outcome: ReadCheck.Outcome)
+
+    private func handleChunk(_ chunk: Result<Chunk, LogError>, _ began: Int) {
         guard isCopying, !partition.isOffline else { return }
         // If the source log was truncated during the read, the bytes may be stale.
         guard began == generation else { return step() }
-        switch bytes {
+        switch chunk {
         case .failure(let error): sourceFailed(error)
-        case .success(let bytes):
+        case .success((_, .corrupt(let offsets))): waitForRepair(of: offsets)
+        case .success((let bytes, .valid)):
             withTargetLog { () throws(LogError) in
                 try appendFromSource(bytes)
                 waitsForRepair = false
@@ -204,14 +212,14 @@ package final class FutureReplica {
         loop.scheduleTimer(at: loop.now + delay) { [weak self] in self?.step() }
     }
 
-    // MARK: Fetching from the leader
+    // MARK: Fetching from other replicas
 
-    /// Appends batches from the leader to the future log, and schedules the next step of the copy. Ignores the batches
+    /// Appends another replica's batches to the future log, and schedules the next step of the copy. Ignores the batches
     /// that begin at or after `end`.
     ///
     /// - Returns: The offset that the copy has reached, which is at most `end`. The result is nil if the copy has made
     ///   no progress.
-    func appendFromLeader(_ response: ReplicaReader.Response, below end: Offset) -> Offset? {
+    func appendFetched(_ response: ReplicaReader.Response, below end: Offset) -> Offset? {
         let bytes = response.records
         var copiedEnd: Offset?
         withTargetLog { () throws(LogError) in
@@ -273,7 +281,7 @@ package final class FutureReplica {
         // The remaining records were written recently, so they are read on the loop.
         guard partition.blockAppends() else { return scheduleStep(after: Self.retryBackoff) }
         while next < source.logEndOffset {
-            guard let slice = withSourceLog(readChunk) else { return }
+            guard let slice = readChunk(next..<source.logEndOffset) else { return }
             precondition(!slice.isEmpty, "a read below the log end must return data")
             guard let bytes = withSourceLog({ () throws(LogError) in try slice.load() }) else {
                 return
@@ -282,13 +290,13 @@ package final class FutureReplica {
         }
         // The section fetched from the leader may end before the local log end offset if no local records follow it.
         guard log.logEndOffset == source.logEndOffset else {
-            rebuilder?.fail(.failure("the leader's batches end before the local log"))
-            return partition.abandonCopyFromLeader()
+            return partition.rebuildFailed(
+                .failure("the leader's batches end before the local log"))
         }
         if source.isOnDisk { try log.createFiles() }
         try log.inheritRemoteSegments(of: source)
         try log.inheritProducers(of: source, now: loop.wallTime)
-        try log.inheritHealth(of: source, isRebuilt: rebuilder != nil)
+        try log.inheritHealth(of: source, isRebuilt: isRebuild)
         try syncAndFinishSwap()
     }
 
@@ -324,7 +332,7 @@ package final class FutureReplica {
     }
 
     private func sourceFailed(_ error: LogError) {
-        if error.isCorruption { return waitForRepair(error) }
+        if error.isCorruption { return waitForRepair() }
         partition.storageFailed(error)
         // Retry reading the source log later, unless the error has taken its log directory offline. A full disk or a
         // missing segment does not take the directory offline.
@@ -332,52 +340,60 @@ package final class FutureReplica {
         scheduleStep(after: Self.retryBackoff)
     }
 
-    /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
-    /// offline. The scrubber repairs the data from another replica.
-    private func waitForRepair(_ error: LogError) {
-        // If `rebuilder` is set, this follower is rebuilding its log. In that case, report a failure instead of waiting
-        // for a repair. The follower will start over, and will then fetch the affected records from the leader.
-        guard rebuilder == nil else {
-            return partition.reportFailure(of: rebuilder, in: directory, error)
-        }
+    /// Reports corrupt data in the source log to the scrubber, and retries the copy later. A rebuild then fetches the
+    /// records from another replica, and a move is superseded by a rebuild.
+    ///
+    /// - Parameter offsets: The corrupt offsets, or nil if the read of the next offset has failed.
+    private func waitForRepair(of offsets: Range<Offset>? = nil) {
+        let keepsIntactRecords =
+            partition.lifecycle.rebuild?.replacement?.keepsIntactRecords == true
+        let start = keepsIntactRecords ? log.logEndOffset : next
+        let offsets = offsets ?? start..<start.next
+        partition.replicaManager.corruptionListener?.reportCorruption(in: partition.key, offsets)
         if !waitsForRepair {
             partition.context.node.log.warn(
                 "replicaMoveAwaitsRepair",
-                ["partition": partition.name, "to": directory.path, "cause": error])
+                [
+                    "partition": partition.name, "to": directory.path,
+                    "from": offsets.lowerBound.rawValue,
+                ])
         }
         waitsForRepair = true
         scheduleStep(after: Self.retryBackoff)
     }
 
     private func handleTargetFull() {
-        partition.reportFailure(of: rebuilder, in: directory, directory.noSpace)
+        partition.reportFailure(in: directory, directory.noSpace, isRebuild: isRebuild)
         partition.discardReplacement()
     }
 
     /// Runs `body`, which accesses the future log, and treats a failure as one of the target directory. The partition
     /// then stays in the source directory. A corrupt batch is not blamed on the target directory, because it came from
-    /// the source log.
+    /// the source log or from another replica.
     private func withTargetLog(_ body: () throws(LogError) -> Void) {
         do throws(LogError) {
             try body()
         } catch {
             partition.unblockAppends()
-            if error.isCorruption { return waitForRepair(error) }
+            if error.isCorruption {
+                return isRebuild
+                    ? partition.rebuildFailed(.failure(error.description)) : waitForRepair()
+            }
             guard !error.isNoSpace else {
                 directory.markFull()
                 return handleTargetFull()
             }
             // Take the future log's directory offline, unless both of these conditions hold:
             // - The error is a resource shortage, such as too many open files.
-            // - The future log belongs to a rebuild (`rebuilder` is set). Such a future log usually shares its log
-            //   directory with the current log, so the current log would go offline too.
-            if rebuilder == nil || !error.isResourceShortage {
+            // - The future log belongs to a rebuild. Such a future log usually shares its log directory with the current
+            //   log, so the current log would go offline too.
+            if !isRebuild || !error.isResourceShortage {
                 // Take the directory offline before calling `reportFailure`, so that the future log is not deleted. The
                 // error may have interrupted the swap of the current log and the future log. In that case, the future
                 // log may be the partition's only log at the next startup.
                 partition.replicaManager.failDirectory(directory, error, partition.name)
             }
-            partition.reportFailure(of: rebuilder, in: directory, error)
+            partition.reportFailure(in: directory, error, isRebuild: isRebuild)
             stop()
         }
     }

@@ -3,7 +3,7 @@ package import LogManager
 internal import ServerCore
 
 extension Partition {
-    /// Runs a blocking step of a compaction, a scrub or a repair of this replica's log on a cleaner thread.
+    /// Runs a blocking step of a compaction or a scrub of this replica's log on a cleaner thread.
     ///
     /// - Parameter directory: The log directory in which the job began, or nil for the replica's current directory.
     package func runOnCleanerThread(

@@ -1,77 +1,53 @@
 package import LogStorage
 package import Model
 internal import Ports
-package import Replication
+internal import Replication
 internal import ServerCore
 
-/// Maintains the corrupt offset ranges of the replica's log, and handles lost segment files.
+/// Keeps the damaged records of the replica's log from readers and from commits, and handles lost segment files.
 extension Partition {
-    /// The offset ranges of this replica's log that are known or suspected to be corrupt. The scrubber checks or
-    /// repairs these ranges, and fetches never receive their records.
-    package var corruptRanges: [CorruptRange] {
-        get { log.corruptRanges }
-        set { log.corruptRanges = newValue }
-    }
-
-    /// Adds a corrupt offset range to the partition. An existing range with the same start offset is replaced only if
-    /// its repair has failed and `corruptRange` is marked as suspected, which requests a new check.
-    package func addCorruptRange(_ corruptRange: CorruptRange) {
-        if let known = corruptRanges.firstIndex(where: { $0.from == corruptRange.from }) {
-            guard corruptRange.isSuspected, corruptRanges[known].isUnrepaired else { return }
-            corruptRanges[known] = corruptRange
-        } else {
-            corruptRanges.append(corruptRange)
-        }
+    /// Blocks the log's damaged ranges and starts their repair. Call this method when the log may have a new damaged
+    /// range, or when the leader has changed.
+    package func checkForDamage() {
+        noteDamage()
         fetchWatches.recordChange()
-    }
-
-    /// Makes the log scrubber retry the repair of the unrepaired corrupt ranges. Called when the leader changes or a
-    /// replica comes back.
-    package func retryUnrepairedRanges() {
-        for corruptRange in corruptRanges where corruptRange.isUnrepaired {
-            replicaManager.corruptionListener?.reportCorruption(
-                in: key, corruptRange.from..<corruptRange.to)
-        }
+        startRebuildIfNeeded()
         replicaManager.corruptionListener?.watchDamagedRanges(of: key)
     }
 
-    /// True if this replica must wait for the repair of its corrupt offset ranges before it rejoins the ISR.
-    ///
-    /// This property does not cover a repair by a rebuild. During a rebuild, the value is false, and the
-    /// `ReplicaRebuilder` keeps the replica out of the ISR instead.
-    var isBeingRepaired: Bool {
-        !corruptRanges.isEmpty && !assigned.inSyncReplicas.contains(context.nodeID)
-            && !log.isRepairedByRebuild && log.health.isBeingRepaired
+    func noteDamage() {
+        guard log.repairState == .unneeded, !log.health.damagedRanges.isEmpty else { return }
+        log.repairState = .pending
     }
 
-    package func removeCorruptRange(at offset: Offset) {
-        corruptRanges.removeAll { $0.from == offset }
+    /// Blocks reads of `range` until the scrubber has checked it.
+    package func suspect(_ range: Range<Offset>) {
+        log.suspectedRanges.append(range)
+        fetchWatches.recordChange()
     }
 
-    /// Marks the corrupt range that starts at `offset` as unrepaired because no replica could supply its records.
-    package func markUnrepaired(at offset: Offset) {
-        for index in corruptRanges.indices where corruptRanges[index].from == offset {
-            corruptRanges[index].isUnrepaired = true
-        }
-        replicaManager.corruptionListener?.watchCorruptRanges(of: key)
-    }
-
-    /// Records that the repair of the log's corrupt ranges has failed. Call this method when a rebuild of the log has
-    /// failed or was stopped. Does nothing if the rebuild was not meant to repair these ranges.
-    func markUnrepairedByRebuild() {
-        guard log.isRepairedByRebuild else { return }
-        for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }
-        replicaManager.corruptionListener?.watchCorruptRanges(of: key)
-    }
-
-    /// Removes the suspected corrupt ranges in `range` once the scrubber has checked it or it is no longer part of the
-    /// log.
+    /// Removes the suspected ranges that begin in `range`, which the scrubber has checked.
     package func clearSuspectedRanges(in range: Range<Offset>) {
-        corruptRanges.removeAll { $0.isSuspected && range.contains($0.from) }
+        log.suspectedRanges.removeAll { range.contains($0.lowerBound) }
     }
 
-    /// Removes the corrupt ranges that extend past the log end offset after a truncation.
-    func removeTruncatedCorruptRanges() { corruptRanges.removeAll { $0.to > log.logEndOffset } }
+    package func setRepairState(_ state: RepairState) {
+        guard log.repairState != state else { return }
+        log.repairState = state
+        // The new state may raise `committableEnd`.
+        if leader != nil { syncIfNeeded() }
+    }
+
+    /// The offset below which a leader counts its own log toward the high watermark.
+    ///
+    /// If a commit needs several copies, the leader does not count uncommitted records that are damaged in its log. It
+    /// hands the leadership over instead. If that fails, the leader counts these records, so that writes can continue.
+    var committableEnd: Offset {
+        guard log.repairState == .pending, settings.minInSync > 1, assigned.replicas.count > 1
+        else { return log.logEndOffset }
+        let damaged = log.health.damagedRanges.first { $0.offsets.upperBound > highWatermark }
+        return damaged?.offsets.lowerBound ?? log.logEndOffset
+    }
 
     /// Returns the first corrupt range that a read from `offset` would hit. The read fails with a retriable error
     /// during a repair, and with CORRUPT_MESSAGE if the range cannot be repaired.
@@ -90,7 +66,7 @@ extension Partition {
     private func firstCorruptRange(from offset: Offset, isConsumer: Bool, isReadCommitted: Bool)
         -> CorruptRange?
     {
-        guard !corruptRanges.isEmpty || log.needsGapConfirmation, offset >= log.logStartOffset
+        guard log.mayBeDamaged || log.needsGapConfirmation, offset >= log.logStartOffset
         else {
             return nil
         }
@@ -104,20 +80,17 @@ extension Partition {
             stopsAtGaps: isConsumer && settings.cleaning == nil)
     }
 
-    /// Replaces segments of the log with the new segment that a compaction or a repair has written. Then requests a
-    /// flush, which adds the new segment to the log's manifest file. Returns false and leaves the log unchanged if
-    /// `job` was closed, or if the `RemovalPolicy` forbids the rewrite.
-    package func replaceSegments(
-        _ group: CleanedSegment, of job: SegmentRewriteJob, _ reason: RemovalReason
-    ) throws(LogError) -> Bool {
-        guard decideRemoval(of: group.offsets, reason).isPermitted,
+    /// Replaces segments of the log with the new segment that a compaction has written. Then requests a flush, which
+    /// adds the new segment to the manifest. Returns false and leaves the log unchanged if `job` was closed, or if the
+    /// `RemovalPolicy` forbids the rewrite.
+    func replaceSegments(_ group: CleanedSegment, of job: SegmentRewriteJob) throws(LogError)
+        -> Bool
+    {
+        guard decideRemoval(of: group.offsets, .compaction).isPermitted,
             let removal = try log.replaceSegments(group, of: job, now: context.loop.wallTime)
         else { return false }
         replicaManager.maintenance.remove(removal, of: self)
         replicaManager.groupCommit.add(self)
-        // A repair may have reloaded the log's producer state. Pass the high watermark to the log again, so that the
-        // reloaded state reflects the current high watermark.
-        log.highWatermarkAdvanced(to: highWatermark)
         return true
     }
 
@@ -143,7 +116,7 @@ extension Partition {
             replicaManager.storageFailed(error, in: self)
             return false
         }
-        replicaManager.corruptionListener?.watchDamagedRanges(of: key)
+        checkForDamage()
         return true
     }
 }

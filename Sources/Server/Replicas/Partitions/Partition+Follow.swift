@@ -114,7 +114,6 @@ extension Partition {
     /// Updates the replica's state after its log was truncated.
     func logTruncated() throws(LogError) {
         truncationClassifier.truncated(to: log.logEndOffset)
-        removeTruncatedCorruptRanges()
         future?.sourceChanged()
         lowerCheckpointsToLogEnd()
         syncIfNeeded()
@@ -168,7 +167,6 @@ extension Partition {
     func updateIfLogRestarted(at offset: Offset) {
         guard log.logStartOffset == offset, log.logEndOffset == offset else { return }
         truncationClassifier.truncated(to: offset)
-        corruptRanges = []
         if role == .idle { setIdleRole(highWatermark: offset) }
         lowerCheckpointsToLogEnd()
         follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)

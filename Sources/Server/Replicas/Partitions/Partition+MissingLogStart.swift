@@ -30,7 +30,5 @@ extension Partition {
         reportLostRecords(.missingFiles, offsets: log.logStartOffset..<end) {}
         pendingLogStart = end
         applyPendingLogStart()
-        // Another replica may have the rest of the missing records.
-        retryUnrepairedRanges()
     }
 }

@@ -36,7 +36,7 @@ extension Partition {
         }
         if let future, future.directory === target { return }
         discardReplacement()
-        if target !== directory { copy(into: target, resuming: copied, for: nil) }
+        if target !== directory { copy(into: target, resuming: copied) }
     }
 
     /// The log directory in which a rebuild creates this replica's future log.
@@ -47,13 +47,18 @@ extension Partition {
 
     /// Starts to rebuild this replica, by creating a future log. The future log gets its older records from the leader,
     /// and its remaining records from the current log.
-    func copyFromLeader(for rebuilder: ReplicaRebuilder) {
+    func copyFromLeader(with leaderSection: @escaping FutureReplica.LeaderSection) {
         let target = rebuildDirectory
         discardReplacement()
+        let keepsIntactRecords =
+            settings.cleaning == nil && !log.isCompacted(from: log.logStartOffset)
+            && log.loss?.unreliableOffset == nil
+        lifecycle.rebuild?.attemptStarted(
+            keepsIntactRecords: keepsIntactRecords, now: context.loop.now)
         // The cleaner checkpoint of this log must not be applied to the copy.
         log.resetCleanerOffset()
         context.controlPlane?.run { $0.requestCheckpoints() }
-        copy(into: target, for: rebuilder)
+        copy(into: target, with: leaderSection)
     }
 
     /// Stops rebuilding this replica from the leader's log, and discards the incomplete future log. If the replica was
@@ -78,41 +83,40 @@ extension Partition {
 
     private func copy(
         into target: LogDirectoryHandle, resuming copied: PartitionLog? = nil,
-        for rebuilder: ReplicaRebuilder?
+        with leaderSection: FutureReplica.LeaderSection? = nil
     ) {
+        let isRebuild = leaderSection != nil
         do throws(LogError) {
-            try log.endCompaction()
+            try log.endCleaning()
             let copy =
                 if let copied { try prepareFutureLogForReuse(copied) } else {
                     try emptyCopy(in: target)
                 }
-            let futureReplica = FutureReplica(copy, in: target, of: self, for: rebuilder)
+            let futureReplica = FutureReplica(copy, in: target, of: self, with: leaderSection)
             future = futureReplica
-            lifecycle.buildStarted(from: rebuilder == nil ? .ownLog : .leader)
+            lifecycle.buildStarted(from: isRebuild ? .leader : .ownLog)
             replicaManager.storage.addReplica(target)
-            if rebuilder == nil {
-                context.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
-            } else {
+            if isRebuild {
                 context.node.log.info("replicaRebuildStarted", ["partition": name])
+            } else {
+                context.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
             }
             futureReplica.start()
         } catch {
-            reportFailure(of: rebuilder, in: target, error)
+            reportFailure(in: target, error, isRebuild: isRebuild)
             if error.isNoSpace {
                 target.markFull()
-            } else if rebuilder == nil || !error.isResourceShortage {
+            } else if !isRebuild || !error.isResourceShortage {
                 replicaManager.failDirectory(target, error, name)
             }
         }
     }
 
     /// Handles a failure of the future log in the directory `target`. For a move between log directories, this method
-    /// logs an error. For a rebuild from the leader, `rebuilder` discards the future log and retries later.
-    func reportFailure(
-        of rebuilder: ReplicaRebuilder?, in target: LogDirectoryHandle, _ error: LogError
-    ) {
-        if let rebuilder {
-            return rebuilder.fail(error.isNoSpace ? .noSpace : .failure(error.description))
+    /// logs an error. A rebuild discards the future log and retries later.
+    func reportFailure(in target: LogDirectoryHandle, _ error: LogError, isRebuild: Bool) {
+        guard !isRebuild else {
+            return rebuildFailed(error.isNoSpace ? .noSpace : .failure(error.description))
         }
         context.node.log.error(
             "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
@@ -187,7 +191,7 @@ extension Partition {
         do throws(LogError) {
             try moved.log.close()
         } catch {
-            reportFailure(of: nil, in: moved.directory, error)
+            reportFailure(in: moved.directory, error, isRebuild: false)
             return nil
         }
         future = nil

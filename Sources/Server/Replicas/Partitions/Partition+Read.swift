@@ -39,7 +39,7 @@ extension Partition {
     }
 
     /// Returns true if a follower may serve `reader`. Followers serve three kinds of readers: a leader that is
-    /// repairing its log, tools that compare replicas, and consumers that use Fetch v11 or later (KIP-392).
+    /// looking for an intact replica, tools that compare replicas, and consumers that use Fetch v11 or later (KIP-392).
     private func followerCanServe(for reader: FetchClient) -> Bool {
         switch reader {
         case .follower(let id, _): return id == assigned.leader
@@ -54,7 +54,7 @@ extension Partition {
         after result: FetchPartitionResult, to target: FetchPartitionParams, of reader: FetchClient
     ) -> CaughtUpState? {
         guard target.fetchOffset == result.readableEnd, !result.isUrgent, result.obstacle == nil,
-            corruptRanges.isEmpty
+            !log.mayBeDamaged
         else {
             return nil
         }
@@ -260,7 +260,7 @@ extension Partition {
         _ error: LogError, readingAt offset: Offset, for reader: FetchClient
     ) -> FetchPartitionResult {
         if case .corruptBatch = error {
-            // Return a retriable error while the scrubber repairs the batch, and a permanent error if the repair fails.
+            // Return a retriable error while the damage is being repaired, and a permanent error if the repair fails.
             let known = firstCorruptRange(from: offset)
             if known == nil {
                 replicaManager.corruptionListener?.reportCorruption(in: key, offset..<offset.next)
@@ -274,7 +274,7 @@ extension Partition {
         var result = FetchPartitionResult.failure(
             code == .offsetOutOfRange && mayBeReplaced(for: reader, at: offset)
                 ? .notLeaderOrFollower : code)
-        // The exception is a leader that repairs its log. It needs the end of the records that this follower lacks.
+        // The exception is a leader with missing records. It needs the end of the records that this follower lacks.
         if follower != nil, reader.isFollower, offset < log.earliestOffset {
             result.logStartOffset = log.earliestOffset
         }

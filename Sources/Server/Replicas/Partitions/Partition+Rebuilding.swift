@@ -9,9 +9,8 @@ internal import Telemetry
 
 /// Decides when a follower must rebuild its log (decisions 0350 and 0507).
 ///
-/// The follower records the reason for the rebuild in its `ReplicaHealth`. The `ReplicaRebuilder` then writes the
-/// replacement. Until the replacement is complete, the follower keeps using its current log and appends fetched batches
-/// to it as usual.
+/// The reason for a rebuild is in the log's `ReplicaHealth`, and the state of the rebuild is in the `ReplicaLifecycle`.
+/// The shard's `ReplicaRebuilder` runs the attempts. Until the swap, the follower keeps using its current log.
 extension Partition {
     // MARK: The follower
 
@@ -39,9 +38,18 @@ extension Partition {
                     ["partition": name, "logEnd": log.logEndOffset.rawValue])
             }
             startRebuildIfNeeded()
-            rebuilder?.missedRecords(below: end)
+            missedRecords(below: end)
         }
-        rebuilder?.leaderResponded(highWatermark: leaderHighWatermark)
+        lifecycle.rebuild?.leaderResponded(highWatermark: leaderHighWatermark)
+    }
+
+    /// Makes a running attempt copy all records below `end` from the leader, or discards the attempt if it cannot.
+    private func missedRecords(below end: Offset) {
+        if lifecycle.rebuild?.replacement?.keepsIntactRecords == true
+            || lifecycle.rebuild?.replacement?.extendLeaderSection(to: end) == false
+        {
+            abandonCopyFromLeader()
+        }
     }
 
     /// Looks for offset gaps before and inside the fetched batches. A gap means that the leader has compacted records
@@ -79,28 +87,40 @@ extension Partition {
 
     /// Starts to rebuild the log from the leader if this follower needs a rebuild and has not started it yet.
     func startRebuildIfNeeded() {
-        guard rebuilder == nil, follower != nil, rebuildCause != nil else { return }
-        rebuilder = ReplicaRebuilder(self)
-    }
-
-    /// Repairs a corrupt log by rebuilding it. Returns false if a rebuild is not possible at present.
-    ///
-    /// Fetching only the corrupt ranges would be unsafe in a compacted topic. The leader may already have removed a
-    /// tombstone from such a range, while this replica still has an older record for the same key. The deleted key
-    /// would then reappear.
-    package func repairByRebuild() -> Bool {
-        guard follower != nil else { return false }
-        log.isRepairedByRebuild = true
-        startRebuildIfNeeded()
-        rebuilder?.startAttemptIfDue()
-        return rebuilder != nil && rebuilder?.obstacle == nil
+        guard lifecycle.rebuild == nil, follower != nil, rebuildCause != nil else { return }
+        lifecycle.rebuild = LogRebuild()
+        replicaManager.rebuilder.schedulePoll(of: key)
     }
 
     /// Stops rebuilding this replica's log from the leader's log, and discards the incomplete future log.
     func endRebuild() {
-        rebuilder.take()?.stop()
-        markUnrepairedByRebuild()
-        log.isRepairedByRebuild = false
+        abandonCopyFromLeader()
+        lifecycle.rebuild = nil
+    }
+
+    /// Aborts the running attempt of the rebuild, if there is one. The replica keeps its log and retries later.
+    func rebuildFailed(_ obstacle: LogRebuild.Obstacle) {
+        guard lifecycle.rebuild?.replacement != nil else { return }
+        lifecycle.rebuild?.attemptFailed(obstacle, now: context.loop.now)
+        report(obstacle)
+        abandonCopyFromLeader()
+    }
+
+    func report(_ obstacle: LogRebuild.Obstacle) {
+        context.node.log.write(
+            .warn, "replicaRebuildPostponed", peer: name.description,
+            ["cause": obstacle.description, "effect": "The replica keeps its log and retries."])
+    }
+
+    /// False while this follower must not fetch, because a fetch would acknowledge damaged or unreliable records.
+    var mayFetch: Bool {
+        guard let rebuild = lifecycle.rebuild, let cause = rebuildCause, cause != .missedCompaction
+        else { return true }
+        return rebuild.admitsFetch(
+            from: log.logEndOffset,
+            damageEnd: log.health.damagedRanges.last?.offsets.upperBound ?? .zero,
+            highWatermark: highWatermark,
+            isInSync: assigned.inSyncReplicas.contains(context.nodeID))
     }
 
     /// The reason why this replica must rebuild its log, or nil if there is no such reason.
@@ -114,7 +134,7 @@ extension Partition {
     package var rebuildObstacle: String? {
         let obstacle =
             leader != nil && log.needsRebuild
-            ? "the replica is the leader" : rebuilder?.obstacle?.description
+            ? "the replica is the leader" : lifecycle.rebuild?.obstacle?.description
         return obstacle != nil && !isOffline && rebuildCause != nil ? obstacle : nil
     }
 
@@ -152,5 +172,16 @@ extension Partition {
         leader?.replacementRead(
             by: copy.follower, from: offset, upTo: copy.end, now: context.loop.now)
         return nil
+    }
+}
+
+extension LogRebuild.Obstacle {
+    fileprivate var description: String {
+        switch self {
+        case .noSpace: "the log directory has no space for a second copy of the log"
+        case .busy: "the copy waits for a move, for other copies or for file descriptors"
+        case .noIntactCopy: "no in-sync replica has an intact copy of the damaged records"
+        case .failure(let cause): cause
+        }
     }
 }

@@ -15,7 +15,7 @@ extension Partition {
     /// - Parameter moved: The future replica, whose log must be complete.
     func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
         let end = moved.log.logEndOffset
-        let sender = moved.rebuilder == nil ? nil : followedLeadership
+        let sender = moved.isRebuild ? followedLeadership : nil
         let reason: RemovalReason = sender.map { .rebuilt($0, end: end) } ?? .moved(end: end)
         return decideRemoval(of: log.logStartOffset..<log.logEndOffset, reason)
     }
@@ -137,7 +137,7 @@ extension Partition {
             if decision == .delete {
                 replicaManager.placement.remove(path, of: self, in: directory)
             } else {
-                setAsideReplacedLog(old, at: path)
+                setAsideReplacedLog(old, at: path, impact: impact(ofReplacingLogBy: opened))
             }
         }
         future = nil
@@ -146,9 +146,10 @@ extension Partition {
         install(opened, in: new)
         if rebuildCause == nil { endRebuild() }
         replicaManager.corruptionListener?.logReplaced(key)
+        checkForDamage()
         if new.hasStaleCheckpoints(name) { log.markRecoveryPointUnknown() }
         context.controlPlane?.run { $0.requestCheckpoints() }
-        if moved.rebuilder == nil {
+        if !moved.isRebuild {
             context.node.log.info(
                 "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
         } else {
@@ -158,7 +159,8 @@ extension Partition {
 
     /// Indicates whether committed records might be lost when this follower rebuilds its log.
     ///
-    /// The value is `.noLoss` if both of these conditions hold, and `.possiblyCommitted` otherwise:
+    /// The replacement of a damaged log loses nothing if the new log has a record at every offset. Otherwise, the result
+    /// is `.noLoss` only if both of these conditions hold:
     ///
     /// - The log is replaced only because the follower may have missed tombstones or transaction markers that
     ///   compaction has removed.
@@ -166,7 +168,10 @@ extension Partition {
     ///   is a leader that runs Apache Kafka, which does not detect lost segments.
     ///
     /// With `.noLoss`, the broker may delete the old log when disk space is low, so that old logs do not fill the disk.
-    private var impactOfReplacedLog: SetAsideImpact {
+    private func impact(ofReplacingLogBy new: PartitionLog) -> SetAsideImpact {
+        if rebuildCause == .damage, !new.mayHaveOffsetGaps, !context.isDeletionHeld {
+            return .noLoss
+        }
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld
             && context.image.broker(assigned.leader)?.isMartlet == true
@@ -175,12 +180,12 @@ extension Partition {
     }
 
     /// Moves the old log into the set-aside store after a future log has replaced it.
-    private func setAsideReplacedLog(_ old: PartitionLog, at path: String) {
+    private func setAsideReplacedLog(_ old: PartitionLog, at path: String, impact: SetAsideImpact) {
         var entry = SetAsideEntry(
             .logReset, of: name, topicID: key.topicID,
             offsets: old.logStartOffset..<old.logEndOffset, at: context.loop.wallTime,
             uniqueID: context.node.world.entropy.next())
-        entry.impact = impactOfReplacedLog
+        entry.impact = impact
         let store = SetAsideStore(in: directory.path, on: context.node.world.fileSystem)
         directory.background.perform { [node = context.node, entry] in
             do throws(FileError) {

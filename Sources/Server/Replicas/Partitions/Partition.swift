@@ -18,13 +18,11 @@ package final class Partition {
     package private(set) var log: PartitionLog
     package private(set) var directory: LogDirectoryHandle
     /// The operation in progress on the log, if any: copying it to a future log, replacing it with that future log, or
-    /// truncating it.
+    /// truncating it. The value also holds the state of a rebuild.
     var lifecycle = ReplicaLifecycle()
     /// The writer of the future log. The value is nil unless the replica is moving to another log directory or is
     /// rebuilding its log.
     package var future: FutureReplica?
-    /// The driver that rebuilds this follower's log from the leader, or nil if the log needs no rebuild.
-    var rebuilder: ReplicaRebuilder?
     var truncationClassifier: TruncationClassifier
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
@@ -95,6 +93,7 @@ package final class Partition {
         let known = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
         idleHighWatermark = known
         log.highWatermarkAdvanced(to: known)
+        noteDamage()
     }
 
     /// Replaces the log with another log that has the same log end offset.
@@ -161,7 +160,7 @@ package final class Partition {
                     "epoch": state.leaderEpoch.rawValue, "logEnd": log.logEndOffset.rawValue,
                     "highWatermark": highWatermark.rawValue,
                 ])
-            retryUnrepairedRanges()
+            checkForDamage()
         }
     }
 
@@ -216,7 +215,7 @@ package final class Partition {
         setLeaderRole(
             LeaderReplica(
                 id: context.nodeID, state: state, logEnd: log.logEndOffset,
-                durableEnd: acknowledgeableEnd,
+                durableEnd: min(acknowledgeableEnd, committableEnd),
                 highWatermark: known, minInSync: settings.minInSync, now: context.loop.now))
         replicaManager.partitionListener?.leadershipBegan(self, state.leaderEpoch)
         fetchWatches.fireAll()
@@ -251,7 +250,6 @@ package final class Partition {
         setIdleRole(highWatermark: highWatermark)
         if wasLeader {
             (uncommittedAckEnd, pendingLogStart) = (.zero, nil)
-            replicaManager.corruptionListener?.endLeadershipTransfer(of: key)
             replicaManager.partitionListener?.leadershipEnded(self)
             failWaiters(.notLeaderOrFollower)
             fetchWatches.fireAll()
@@ -337,9 +335,8 @@ package final class Partition {
         if !flushPolicy.waiters.isEmpty { resumeFlushedWaiters() }
         if leader != nil {
             // A leader never truncates, so the log cannot have been truncated since the sync began.
-            if leader?.acknowledgedBySelf(upTo: min(end, log.logEndOffset), now: context.loop.now)
-                == true
-            {
+            let counted = min(end, committableEnd)
+            if leader?.acknowledgedBySelf(upTo: counted, now: context.loop.now) == true {
                 highWatermarkMoved()
             }
             replicaManager.trackLatencies(of: self)
@@ -419,9 +416,8 @@ package final class Partition {
         fetchWatches.fireAll()
     }
 
-    /// Breaks this partition's reference cycles with `future` and `rebuilder`. The simulator calls this method when it
-    /// ends a broker's process.
-    package func processEnded() { (future, rebuilder) = (nil, nil) }
+    /// Releases the future replica. The simulator calls this method when it ends a broker's process.
+    package func processEnded() { future = nil }
 
     /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.
     func retire() {

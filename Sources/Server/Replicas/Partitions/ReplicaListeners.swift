@@ -29,18 +29,12 @@ package protocol FollowerListener: AnyObject {
 package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
-    /// Starts to repair any missing or corrupt offset ranges in the partition's log.
+    /// Called when the log may have a new damaged range, or when the partition's leader has changed.
     func watchDamagedRanges(of key: PartitionKey)
-    /// Called after a corrupt range has been marked as unrepaired.
-    func watchCorruptRanges(of key: PartitionKey)
-    /// Called after the log's corrupt segments have been repaired or replaced.
+    /// Called after the log's corrupt index files have been rebuilt.
     func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.
     func logReplaced(_ key: PartitionKey)
-    /// Requests that the listener end any attempt to move the partition's leadership away from this replica. A leader
-    /// makes such an attempt when its log is corrupt. This method is called when the replica stops being the leader, or
-    /// when the controller rejects a partition change that the replica has requested.
-    func endLeadershipTransfer(of key: PartitionKey)
 }
 
 /// Retains the logs of a deleted topic, and provides these logs again if a user restores (undeletes) the topic.

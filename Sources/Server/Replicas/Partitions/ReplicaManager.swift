@@ -23,8 +23,6 @@ package final class ReplicaManager {
     package let storage: BrokerStorage
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0
-    /// The number of logs on this shard that are currently being rebuilt from their leaders.
-    var rebuildAttempts = 0
     /// A hook that is called whenever a replica decides whether to remove records. The simulator uses the hook to check
     /// that each removal is justified.
     package var removalObserver:
@@ -50,6 +48,7 @@ package final class ReplicaManager {
     package let topicSettings: TopicSettingsCache
     package private(set) lazy var placement = ReplicaLifecycleManager(self)
     package private(set) lazy var maintenance = LogMaintenance(self)
+    private(set) lazy var rebuilder = ReplicaRebuilder(self)
     /// The transactional batches that are waiting for their coordinator.
     package private(set) lazy var transactionVerifier = TransactionVerifier(self)
     /// The replica managers of all shards by shard index, including this one. Set before the loops serve requests.
@@ -145,7 +144,6 @@ package final class ReplicaManager {
         case .rejected:
             context.metrics.isrChangeFailed()
             partition.leader?.changeFailed(proposal.change)
-            corruptionListener?.endLeadershipTransfer(of: partition.key)
         case .superseded:
             context.metrics.isrChangeFailed()
         case .retriable:
@@ -226,12 +224,11 @@ package final class ReplicaManager {
         partitionsWithNewSettings = []
     }
 
-    /// Re-evaluates pending DeleteRecords requests and log repairs after a broker's registration has changed.
+    /// Re-evaluates pending DeleteRecords requests after a broker's registration has changed.
     package func brokerChanged(_ id: BrokerID) {
         for partition in partitionsInOrder {
             partition.finishDeletions()
             guard partition.assigned.replicas.contains(id) else { continue }
-            partition.retryUnrepairedRanges()
             partition.truncationClassifier.registrationChanged(
                 of: id, logEnd: partition.log.logEndOffset)
         }

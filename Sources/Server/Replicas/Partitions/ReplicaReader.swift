@@ -10,7 +10,7 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// A client that fetches a partition's records from other replicas, to verify or repair the local log. Confined to the
+/// A client that fetches a partition's records from other replicas, to verify or rebuild the local log. Confined to the
 /// partition's event loop.
 package final class ReplicaReader {
     /// The reason why a replica did not return records.
@@ -112,9 +112,8 @@ package final class ReplicaReader {
         peer.send(
             request(from: offset, for: purpose), versions: FetchRequest.followerVersions,
             timeout: Self.timeout
-        ) {
-            [weak self] result in
-            guard let self, !self.context.isClosed else { return }
+        ) { [context] result in
+            guard !context.isClosed else { return }
             completion(Self.response(in: result))
         }
     }

@@ -111,7 +111,7 @@ extension ReplicaFetcher {
             .map(\.partition.key)
     }
 
-    /// The delay before rechecking a partition that is blocked, throttled or being repaired.
+    /// The delay before rechecking a partition that is blocked, throttled or waiting for its rebuild.
     private static let recheckDelay = Duration.milliseconds(100)
 
     /// Removes a partition from the session and reconsiders it after `duration`.
@@ -142,9 +142,7 @@ extension ReplicaFetcher {
         // Also discard the records of any response that is in flight.
         let isBlocked = partition.areAppendsBlocked || partition.lifecycle.isTruncating
         if isBlocked { member.sentRequestNumber = .max }
-        guard !isBlocked, !partition.isOverReplicationQuota,
-            !partition.isBeingRepaired
-        else {
+        guard !isBlocked, !partition.isOverReplicationQuota, partition.mayFetch else {
             exclude(member, for: Self.recheckDelay)
             return nil
         }
@@ -153,10 +151,6 @@ extension ReplicaFetcher {
             member.isSyncing = true
             syncing += 1
             partition.syncIfNeeded()
-            return nil
-        }
-        guard partition.rebuilder?.admitFetch() != false else {
-            removeFromSession(member)
             return nil
         }
         member.isInSession = true

@@ -40,6 +40,8 @@ public final class SimulatedDisk: @unchecked Sendable {
     ///
     /// The simulated disk does not enforce this size. Writes run out of space only while `isFull` is true.
     public var totalBytes = SimulatedFileSystem.freeBytes
+    /// The free space that the disk reports unless it is full, or nil if the space is ample.
+    public var freeBytes: Int64?
     /// The end of the current disk stall. No fsync completes before this time.
     public private(set) var stalledUntil = Instant.zero
     /// If true, writes fail with `ENOSPC`.

@@ -162,7 +162,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
     }
 
     public func freeBytes(at path: String) throws(FileError) -> Int64 {
-        disk.isFull ? 0 : Self.freeBytes
+        disk.isFull ? 0 : disk.freeBytes ?? Self.freeBytes
     }
 
     public func totalBytes(at path: String) throws(FileError) -> Int64 { disk.totalBytes }

@@ -48,8 +48,8 @@ final class TransactionWorkload: SwarmPart {
         if !workload.isCompacted { startReading() }
     }
 
-    private func startReading() {
-        reader = workload.makeReader(isolation: .readCommitted)
+    private func startReading(includesAborted: Bool = false) {
+        reader = workload.makeReader(isolation: includesAborted ? .readUncommitted : .readCommitted)
         reader?.onRecord = { [history] text, _, _ in history.read(text) }
         reader?.start()
     }
@@ -113,14 +113,16 @@ final class TransactionWorkload: SwarmPart {
         let hasCommitted = cluster.expect(.transactionsEnd, "a producer cannot commit") {
             producers.allSatisfy(\.isDone)
         }
-        guard !workload.hadOutdatedLeader else { return }
-        if reader == nil { startReading() }
+        // As in Kafka, an outdated leader can lack an abort marker. It then returns aborted records, or holds back the
+        // last stable offset. It must still have every committed record.
+        let isOutdated = workload.hadOutdatedLeader
+        if reader == nil { startReading(includesAborted: isOutdated) }
         let isRead =
             hasCommitted
             && cluster.expect(
                 .transactionsEnd, "the committed records \(history.unread.prefix(6)) are unread"
             ) { history.isAllRead && reader?.hasReachedCommittedEnd(cluster.checker) == true }
-        if isRead { history.verify() }
+        if isRead { history.verify(allowsAbortedRecords: isOutdated) }
         reader?.close()
     }
 

@@ -54,7 +54,7 @@ package enum FailureEvents {
         .check(.brokerNotReady): "eventLoopBlocked flushStalled",
         .check(.clusterIDMismatch): "clusterIDMismatch",
         .check(.coordinatorFailing): "markerWriteFailed",
-        .check(.corruptRecords): "logCorrupt segmentCorrupt segmentRepairFailed repairFetchFailed",
+        .check(.corruptRecords): "logCorrupt segmentCorrupt segmentRepairFailed",
         .check(.diskSpace): "diskFull",
         .check(.duplicateBrokerID): "duplicateBrokerID",
         .check(.failedDirectory): "logDirectoryFailed",

@@ -71,7 +71,7 @@ public struct ManifestHead: Hashable, Sendable {
     /// Recovery needs the manifest's list to distinguish a valid offset gap from lost records. Below this offset,
     /// recovery therefore assumes that any gap between unlisted batches is valid.
     public var unlistedEnd = Offset.zero
-    /// The offset range in which a compaction or a repair has begun to replace segments. The manifest may still
+    /// The offset range in which a compaction has begun to replace segments. The manifest may still
     /// describe the old segments, so recovery does not compare the segments in this range with the manifest.
     public var swapRange: Range<Offset>?
     /// An offset range that covers all unconfirmed offset gaps between segments, or nil if there are none.
@@ -107,7 +107,7 @@ public struct ManifestHead: Hashable, Sendable {
 
     /// The position in the log at which the replay of the journal starts. Replay skips all earlier batches.
     ///
-    /// The journal stores each batch together with its position in the segment file. A compaction or a repair may have
+    /// The journal stores each batch together with its position in the segment file. A compaction may have
     /// rewritten the earlier part of the log, so replaying an earlier batch could write it to the wrong position.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint

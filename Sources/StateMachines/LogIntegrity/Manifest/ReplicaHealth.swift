@@ -38,7 +38,7 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// The reason why a follower rebuilds its log (decision 0507).
     public enum RebuildCause: Hashable, Sendable {
-        /// The log has damage that cannot be repaired in place with batches from another replica.
+        /// The log has a damaged range.
         case damage
         /// The log has readable records that may differ from the leader's records. See `Loss.unreliableOffset`.
         case unreliableRecords
@@ -49,16 +49,12 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// Describes why the log may have lost records at its end, and which end offset the log had before. Nil if the log
     /// has every record that this replica has acknowledged.
     public var loss: Loss?
-    /// The damaged offset ranges that log recovery has found but has not removed from the log, in ascending order. A
-    /// range is damaged if its segment is lost or its batches are corrupt. Ranges below the log start offset are
-    /// omitted.
+    /// The offset ranges whose segment is lost or whose batches are corrupt, in ascending order. Ranges below the log
+    /// start offset are omitted.
     public var damagedRanges: [DamagedRange]
-    /// The corrupt offset ranges that the scrubber is checking or repairing. Ranges below the log start offset are
-    /// omitted. A range is added in two cases:
-    ///
-    /// - A read or the scrubber detects corruption in the range.
-    /// - Log recovery has listed the range in `damagedRanges`, and the repair of the range begins.
-    public var corruptRanges: [CorruptRange]
+    /// The offset ranges in which a read has found corruption that the scrubber has not confirmed yet.
+    public var suspectedRanges: [Range<Offset>] = []
+    public var repairState = RepairState.unneeded
     /// The offset gaps between segments that recovery could not verify because the log had no manifest, in ascending
     /// order. Each gap may be a lost segment. Only a comparison with another replica can show that no records were lost
     /// in the gap.
@@ -66,17 +62,12 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// True if this replica may lack tombstones or transaction markers. That can happen if the leader compacted a part
     /// of its log before this replica had copied that part.
     public var hasMissedCompaction = false
-    /// True if the damage must be repaired by a rebuild. The log scrubber makes this decision, and the decision applies
-    /// only to the current leader epoch.
-    public var isRepairedByRebuild = false
 
     public init(
-        loss: Loss? = nil, damagedRanges: [DamagedRange] = [], corruptRanges: [CorruptRange] = [],
-        unconfirmedGaps: [Range<Offset>] = []
+        loss: Loss? = nil, damagedRanges: [DamagedRange] = [], unconfirmedGaps: [Range<Offset>] = []
     ) {
         self.loss = loss
         self.damagedRanges = damagedRanges
-        self.corruptRanges = corruptRanges
         self.unconfirmedGaps = unconfirmedGaps
     }
 
@@ -96,7 +87,7 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The value is normally the first offset with known or suspected damage. If the damage may have destroyed the
     /// commit or abort marker of a transaction that began earlier, the value is that transaction's first offset.
     public var intactEnd: Offset? {
-        let known = damagedRanges.map(\.firstUndecidedOffset) + corruptRanges.map(\.from)
+        let known = damagedRanges.map(\.firstUndecidedOffset) + suspectedRanges.map(\.lowerBound)
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
     }
 
@@ -107,7 +98,7 @@ public struct ReplicaHealth: Hashable, Sendable {
     ///   rebuild. In other topics, the gap may mean that the leader has lost records, so the follower keeps its own
     ///   log.
     public func rebuildCause(isCompacted: Bool) -> RebuildCause? {
-        if isRepairedByRebuild, !damagedRanges.isEmpty || !corruptRanges.isEmpty { return .damage }
+        if !damagedRanges.isEmpty { return .damage }
         if loss?.unreliableOffset != nil { return .unreliableRecords }
         return hasMissedCompaction && isCompacted ? .missedCompaction : nil
     }
@@ -117,19 +108,8 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// at least up to this offset.
     public var untrustedEnd: Offset {
         let unreliableEnd = loss?.unreliableOffset == nil ? nil : loss?.provenEnd
-        return (damagedRanges.map(\.offsets.upperBound) + corruptRanges.map(\.to))
+        return (damagedRanges.map(\.offsets.upperBound) + suspectedRanges.map(\.upperBound))
             .reduce(unreliableEnd ?? .zero, max)
-    }
-
-    /// True if a repair of the log is running or pending. The replica must not rejoin the ISR during that time.
-    ///
-    /// The scrubber performs the repairs. A repair counts as pending if log recovery has found damage and the scrubber
-    /// has not checked that damage yet.
-    public var isBeingRepaired: Bool {
-        corruptRanges.contains { range in
-            guard range.isSuspected else { return !range.isUnrepaired }
-            return damagedRanges.contains { $0.offsets.contains(range.from) }
-        }
     }
 
     /// Returns the first offset range that blocks a read from `offset`, or nil if nothing blocks the read.
@@ -143,16 +123,15 @@ public struct ReplicaHealth: Hashable, Sendable {
     public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
         -> CorruptRange?
     {
-        var ranges = corruptRanges.map { range -> CorruptRange in
-            guard isReadCommitted,
-                let damaged = damagedRanges.first(where: { $0.offsets.contains(range.from) })
-            else { return range }
-            return CorruptRange(
-                from: damaged.firstUndecidedOffset, to: range.to, isUnrepaired: range.isUnrepaired)
+        var ranges = damagedRanges.map {
+            CorruptRange(
+                from: isReadCommitted ? $0.firstUndecidedOffset : $0.offsets.lowerBound,
+                to: $0.offsets.upperBound, isUnrepaired: repairState == .failed)
         }
+        ranges += suspectedRanges.map { CorruptRange(from: $0.lowerBound, to: $0.upperBound) }
         for gap in unconfirmedGaps where stopsAtGaps {
             let start = isReadCommitted ? Offset.zero : gap.lowerBound
-            ranges.append(CorruptRange(from: start, to: gap.upperBound, isSuspected: true))
+            ranges.append(CorruptRange(from: start, to: gap.upperBound))
         }
         return ranges.filter { $0.to > offset }.min { $0.from < $1.from }
     }

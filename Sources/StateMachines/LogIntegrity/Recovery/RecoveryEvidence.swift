@@ -128,6 +128,9 @@ public struct SegmentDamage: Hashable, Sendable {
     /// The first offset of the oldest transaction that is still open where the corrupt range starts. If no transaction
     /// is open there, the value is the first offset of the corrupt range.
     public var firstUndecidedOffset: Offset
+    /// True if the scrubber has found the damage. Unlike damage that recovery has found, such damage has not affected
+    /// the producer state.
+    public var isFoundByScrubber = false
 
     public init(from start: LogPoint, to end: LogPoint) {
         self.start = start

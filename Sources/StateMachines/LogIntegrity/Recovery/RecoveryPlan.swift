@@ -50,7 +50,7 @@ public enum RecoveryRejection: Hashable, Sendable {
 public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// The log has segments, but no valid manifest. Recovery therefore accepts the segments as they are.
     case logAdopted
-    /// A compaction or a repair was interrupted while it was replacing segments. Recovery therefore accepts the
+    /// A compaction was interrupted while it was replacing segments. Recovery therefore accepts the
     /// affected segments without comparing them with the manifest.
     case swapAdopted
     /// The log begins with old segments that the manifest no longer lists. These segments still exist because their

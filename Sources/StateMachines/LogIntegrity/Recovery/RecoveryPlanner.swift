@@ -10,7 +10,7 @@ public struct RecoveryPlanner: Sendable {
     private var head: ManifestHead? { evidence.manifest?.head }
     /// The claimed spans of each segment, keyed by the segment's base offset.
     ///
-    /// Empty segments have no entry. A segment also has no entry if an interrupted compaction or repair may have
+    /// Empty segments have no entry. A segment also has no entry if an interrupted compaction may have
     /// replaced it.
     private let claims: [Offset: [LogSpan]]
     /// The offset range that each segment must cover according to the manifest. The ranges are in ascending order. They

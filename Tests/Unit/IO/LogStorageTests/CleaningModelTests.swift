@@ -61,7 +61,7 @@ struct CleaningModelTests {
             let job = try test.log.beginCleaning(logToClean, rules, cleanerResources(), now: 2000)
             for _ in 0..<random.nextInt(20) {
                 switch try job.step() {
-                case .inProgress, .closed, .needsBatches: continue
+                case .inProgress, .closed: continue
                 case .ready(let group, _):
                     if random.nextInt(5) == 0 { return }
                     let removal = try test.log.replaceSegments(group, of: job, now: 2000)

@@ -89,7 +89,7 @@ extension TestLog {
                 throw error
             }
             switch progress {
-            case .inProgress, .needsBatches: continue
+            case .inProgress: continue
             case .ready(let group, _):
                 try log.replaceSegments(group, of: job, now: Timestamp(now))?.perform(on: system)
             case .done(let outcome):

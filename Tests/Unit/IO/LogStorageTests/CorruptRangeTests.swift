@@ -117,33 +117,6 @@ struct CorruptRangeTests {
         #expect(test.log.recoveryPoint == 7)
     }
 
-    @Test func `a repair needs only the corrupt batch, and restores the transactions`() throws {
-        var (test, other) = (try written(), try written())
-        try destroyMarker(test)
-        try restart(&test)
-        try other.log.truncate(to: 4, now: 1000)
-        try test.log.roll(now: 1000)
-        let scan = try #require(test.log.scan(at: 3, below: .zero))
-        let job = try #require(try test.log.beginRepair(scan, now: 1000))
-        repair: while true {
-            switch try job.step() {
-            case .inProgress: continue
-            case .needsBatches(let offset, _):
-                try job.supply(
-                    other.log.read(from: offset, upTo: 4, maxBytes: 1000, minOneBatch: true).load())
-            case .ready(let group, _):
-                try test.log.replaceSegments(group, of: job, now: 1000)?.perform(on: test.system)
-            case .done, .closed: break repair
-            }
-        }
-        for _ in 0..<2 {
-            #expect(
-                try test.log.health.isWhole && aborted(test) == [1...3] && test.readAll().count == 7
-            )
-            try restart(&test)
-        }
-    }
-
     @Test(arguments: 0..<60)
     func `accepting the loss of a marker aborts its transaction, even after a crash at any step`(
         steps: Int

@@ -8,7 +8,7 @@ import Testing
 
 @testable import LogStorage
 
-@Suite("Detection and repair of missing segments")
+@Suite("Detection of missing segments")
 struct MissingRecordsTests {
     enum Stop: CaseIterable { case clean, killedAfterCheckpoint, killedBeforeCheckpoint }
 
@@ -94,39 +94,6 @@ struct MissingRecordsTests {
         }
     }
 
-    /// Repairs the first missing records from `other`.
-    private func repairFirst(_ test: TestLog, from other: TestLog) throws {
-        let start = try #require(test.log.health.missingRanges.first).offsets.lowerBound
-        let scan = try #require(test.log.scan(at: start, below: test.log.logEndOffset))
-        let job = try #require(try test.log.beginRepair(scan, now: 2000))
-        while true {
-            switch try job.step() {
-            case .inProgress: continue
-            case .needsBatches(let offset, _):
-                let source = other.log
-                if source.health.missingRanges.contains(where: { $0.offsets.contains(offset) }) {
-                    try #require(job.endEarly())
-                    continue
-                }
-                try job.supply(
-                    source.read(
-                        from: offset, upTo: source.logEndOffset, maxBytes: 200, minOneBatch: true
-                    )
-                    .load())
-            case .ready(let group, _):
-                try test.log.replaceSegments(group, of: job, now: 2000)?.perform(on: test.system)
-            case .done(let outcome): return test.log.cleaningEnded(job, outcome)
-            case .closed: throw LogError.closed
-            }
-        }
-    }
-
-    private func repairAll(_ test: TestLog, from other: TestLog) throws {
-        for _ in 0..<20 where !test.log.health.missingRanges.isEmpty {
-            try repairFirst(test, from: other)
-        }
-    }
-
     private func aborted(_ test: TestLog) throws -> [ClosedRange<Offset>] {
         try test.log.abortedTransactions(from: test.log.logStartOffset, to: test.log.logEndOffset)
             .map { $0.firstOffset...$0.lastOffset }
@@ -145,10 +112,10 @@ struct MissingRecordsTests {
     }
 
     @Test(arguments: Damage.allCases, Stop.allCases)
-    func `missing records are detected at startup, never served, and repaired from another replica`(
+    func `missing records are detected at every startup, and never served`(
         damage: Damage, stop: Stop
     ) throws {
-        var (test, other) = (try written(), try written())
+        var test = try written()
         try restart(&test, stop)
         try restart(&test, stop) { try inflict(damage, on: $0) }
         #expect(test.log.loss?.unreliableOffset == nil)
@@ -158,11 +125,6 @@ struct MissingRecordsTests {
             #expect(throws: LogError.missingRecords(damage.missing[0])) { try test.readAll() }
             try restart(&test, stop)
         }
-        try repairAll(test, from: other)
-        try expectIntact(test, like: other)
-        try restart(&test, stop)
-        try restart(&other, stop)
-        try expectIntact(test, like: other)
     }
 
     @Test func `a transaction whose marker is missing is hidden from read_committed consumers`()
@@ -180,57 +142,25 @@ struct MissingRecordsTests {
     }
 
     @Test(arguments: [Damage.deleted, .cutInRecords, .firstTwoDeleted], [true, false])
-    func `a crash at any step of a repair never exposes aborted records`(
+    func `a crash at any step of accepting a loss never exposes aborted records`(
         damage: Damage, keepsUnsyncedData: Bool
     ) throws {
-        let other = try written()
+        var other = try written()
+        try restart(&other) { try inflict(damage, on: $0) }
+        try other.log.acceptMissingRecords(now: 2000)
         for steps in 0... {
             var test = try written(seed: UInt64(steps))
             try restart(&test) { try inflict(damage, on: $0) }
             try test.system.syncDirectory(TestLog.directory)
             test.system.entryChangeOrder = .kept
             test.system.stepsUntilCrash = steps
-            let isComplete = (try? repairAll(test, from: other)) != nil
+            let isComplete = (try? test.log.acceptMissingRecords(now: 2000)) != nil
             test.system.stepsUntilCrash = .max
             try test.crashAndStart(keepEverything: keepsUnsyncedData)
-            try repairAll(test, from: other)
+            try test.log.acceptMissingRecords(now: 2000)
             try expectIntact(test, like: other)
             if isComplete { return #expect(steps > 5) }
         }
-    }
-
-    @Test func `a repair writes segments of at most the configured size`() throws {
-        var (test, other) = (try written(), try written())
-        try restart(&test) { try inflict(.adjacent, on: $0) }
-        test.log.configuration.segmentBytes = 250
-        try repairAll(test, from: other)
-        #expect(
-            test.log.segments.filter { (5..<16).contains($0.baseOffset) }.allSatisfy {
-                $0.size <= 250
-            })
-        try restart(&test)
-        try restart(&other)
-        try expectIntact(test, like: other)
-    }
-
-    @Test func `a repair keeps the records that a replica with its own gap can supply`() throws {
-        var (test, other) = (try written(), try written())
-        try restart(&test) { try inflict(.adjacent, on: $0) }
-        try restart(&other) { try $0.remove(path(12)) }
-        try repairFirst(test, from: other)
-        #expect(test.log.health.missingRanges.map(\.offsets) == [12..<16])
-        #expect(test.log.health.missingRanges.map(\.firstUndecidedOffset) == [11])
-    }
-
-    @Test func `a repair starts at the log start offset if that lies among the missing records`()
-        throws
-    {
-        var (test, other) = (try written(), try written())
-        for log in [test.log, other.log] { try log.advanceLogStart(to: 3) }
-        try restart(&test) { try inflict(.firstDeleted, on: $0) }
-        try repairAll(test, from: other)
-        try restart(&other)
-        try expectIntact(test, like: other)
     }
 
     @Test func `accepting a loss aborts only the transactions whose markers are missing`() throws {
@@ -276,19 +206,16 @@ struct MissingRecordsTests {
     }
 
     @Test(arguments: Damage.allCases)
-    func `a segment that is deleted or shortened while the log is open is detected and repaired`(
+    func `a segment that is deleted or shortened while the log is open is detected`(
         damage: Damage
     ) throws {
-        var (test, other) = (try written(), try written())
+        var test = try written()
         #expect(try !test.log.detectLostSegments(now: 0))
         try inflict(damage, on: test.system)
         #expect(try test.log.detectLostSegments(now: 0))
         #expect(test.log.health.missingRanges.map(\.offsets) == damage.missing)
-        try repairAll(test, from: other)
-        #expect(try aborted(test) == aborted(other))
         try restart(&test)
-        try restart(&other)
-        try expectIntact(test, like: other)
+        #expect(test.log.health.missingRanges.map(\.offsets) == damage.missing)
     }
 
     @Test(arguments: [true, false])
@@ -410,18 +337,12 @@ struct MissingRecordsTests {
     }
 
     @Test(arguments: [(0, 0..<3), (6, 6..<9)] as [(Offset, Range<Offset>)])
-    func
-        `a lost compacted segment stops compaction and is not filled with another replica's batches`(
-            base: Offset, missing: Range<Offset>
-        ) throws
-    {
-        var (test, other) = (try compacted(), try written())
+    func `a lost compacted segment stops compaction`(base: Offset, missing: Range<Offset>) throws {
+        var test = try compacted()
         try restart(&test) { try $0.remove(path(base)) }
         #expect(test.log.health.missingRanges.map(\.offsets) == [missing])
         try test.close()
         #expect(try test.logToClean(at: 2000) == nil)
-        try restart(&other)
-        #expect(throws: LogError.self) { try repairFirst(test, from: other) }
     }
 
     @Test func `the gaps that Apache Kafka has left are valid, and later losses are detected`()

@@ -7,7 +7,7 @@ import Testing
 
 @testable import LogStorage
 
-@Suite("Detection and repair of corrupt segments")
+@Suite("Detection of corrupt segments")
 struct SegmentCorruptionTests {
     /// Builds a checkpointed log with two sealed segments of several batches each, and an active segment.
     private func written() throws -> TestLog {
@@ -93,34 +93,22 @@ struct SegmentCorruptionTests {
         #expect(try damage(test).1?.offset == 8)
     }
 
-    /// Repairs the segment with batches from `other`. Returns true if the repair completed.
-    private func repair(_ test: TestLog, _ scan: SegmentIntegrityScan, from other: TestLog?) throws
-        -> Bool
-    {
-        let job = try #require(try test.log.beginRepair(scan, now: 2000))
-        while true {
-            switch try job.step() {
-            case .inProgress: continue
-            case .needsBatches(let offset, let end):
-                guard let other else {
-                    try test.log.cleaningFailed(job)
-                    try job.discard()
-                    return false
-                }
-                #expect(offset < end)
-                let slice = try other.log.read(
-                    from: offset, upTo: other.log.logEndOffset, maxBytes: 300,
-                    minOneBatch: true)
-                try job.supply(slice.load())
-            case .ready(let group, _):
-                try #require(try test.log.replaceSegments(group, of: job, now: 2000))
-                    .perform(on: test.system)
-            case .done(let outcome):
-                test.log.cleaningEnded(job, outcome)
-                return true
-            case .closed: return false
-            }
+    /// Scans the first segment to its end and records the result. Returns the offsets of the damaged ranges.
+    private func scrub(_ test: TestLog) throws -> [Range<Offset>] {
+        var scan = try #require(test.log.scan(from: 0, below: test.log.logEndOffset))
+        for _ in 0..<100 {
+            guard case .intact = try scan.step() else { continue }
+            try test.log.segmentVerified(scan)
+            return test.log.health.damagedRanges.map(\.offsets)
         }
+        throw LogError.closed
+    }
+
+    private func rebuildIndex(_ test: TestLog, from offset: Offset = .zero) throws -> Bool {
+        let (scan, found) = try damage(test, from: offset)
+        let corruption = try #require(found)
+        #expect(!corruption.isInRecords)
+        return try test.log.rebuildIndex(at: corruption.path, of: scan, now: 2000)
     }
 
     @Test func `an integrity scan finds no corruption in intact segments`() throws {
@@ -145,33 +133,38 @@ struct SegmentCorruptionTests {
         #expect(try damage(test, from: 10).1 == nil)
     }
 
-    @Test(arguments: ["log", "index", "timeindex"])
-    func `a flipped bit in any byte of a segment file is detected and repaired from a replica`(
-        kind: String
-    ) throws {
-        let whole = try written()
-        let expected = try #require(whole.system.contents(path("log")))
-        let count = try #require(whole.system.contents(path(kind))).count
+    @Test func `a flipped bit in any byte of a segment damages only its batch`() throws {
+        let count = try #require(try written().system.contents(path("log"))).count
         var random = PRNG(seed: 5)
         for byte in 0..<count {
             let test = try written()
-            try flip(random.nextInt(8), of: byte, kind, test)
-            let (scan, found) = try damage(test)
-            let damage = try #require(found, "byte \(byte) of .\(kind)")
-            #expect(damage.path == path(kind) || kind == "log")
-            #expect(try repair(test, scan, from: whole), "byte \(byte)")
-            #expect(test.system.contents(path("log")) == expected, "byte \(byte)")
-            #expect(try self.damage(test).1 == nil)
-            #expect(try test.readAll() == whole.readAll())
+            try flip(random.nextInt(8), of: byte, "log", test)
+            let start = Offset(Int64(byte / (count / 5) * 2))
+            #expect(try scrub(test) == [start..<start + 2], "byte \(byte)")
+            #expect(throws: LogError.self) { try test.readAll(from: start) }
+            #expect(try test.readAll(from: start + 2).first?.baseOffset == start + 2)
         }
     }
 
-    @Test func `a segment with wrong base offsets in any two batches is repaired from a replica`()
+    @Test(arguments: ["index", "timeindex"])
+    func `a flipped bit in any byte of an index is detected, and the index is rebuilt`(kind: String)
         throws
     {
         let whole = try written()
-        let expected = try #require(whole.system.contents(path("log")))
-        let batchSize = expected.count / 5
+        let expected = try #require(whole.system.contents(path(kind)))
+        var random = PRNG(seed: 5)
+        for byte in expected.indices {
+            var test = try written()
+            try flip(random.nextInt(8), of: byte, kind, test)
+            #expect(try rebuildIndex(test), "byte \(byte)")
+            #expect(try damage(test).1 == nil && test.readAll() == whole.readAll())
+            try test.crashAndStart()
+            #expect(test.system.contents(path(kind)) == expected, "byte \(byte)")
+        }
+    }
+
+    @Test func `the damaged ranges cover wrong base offsets in any two batches`() throws {
+        let batchSize = try #require(try written().system.contents(path("log"))).count / 5
         for first in 0..<4 {
             for (second, bits) in (first + 1..<5).flatMap({ batch in (0..<9).map { (batch, $0) } })
             {
@@ -179,162 +172,31 @@ struct SegmentCorruptionTests {
                 // Byte 7 is the lowest byte of the base offset.
                 try flip(bits / 3, of: first * batchSize + 7, "log", test)
                 try flip(bits % 3, of: second * batchSize + 7, "log", test)
-                let isRepaired = try repair(test, damage(test).0, from: whole)
-                try #require(
-                    isRepaired && test.system.contents(path("log")) == expected,
-                    "batches \(first) and \(second), bits \(bits)")
+                let ranges = try scrub(test)
+                let isCovered = [first, second].flatMap { [2 * $0, 2 * $0 + 1] }.allSatisfy {
+                    offset in
+                    ranges.contains { $0.contains(Offset(Int64(offset))) }
+                }
+                #expect(isCovered, "batches \(first) and \(second), bits \(bits): \(ranges)")
             }
         }
     }
 
-    @Test func `a corrupt segment is left unchanged when no replica has the records`() throws {
-        let whole = try written()
+    @Test func `damage that the scrubber has found does not hold back the recovery point`() throws {
         var test = try written()
         try flip(3, of: 300, "log", test)
-        let before = test.system.contents(path("log"))
-        let (scan, found) = try damage(test)
-        #expect(found != nil)
-        #expect(try repair(test, scan, from: nil) == false)
-        #expect(test.system.contents(path("log")) == before)
-        #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".cleaned") })
-        // The repair succeeds once a replica has the records.
-        #expect(try repair(test, scan, from: whole))
-        try test.crashAndStart()
-        #expect(try test.readAll() == whole.readAll())
+        #expect(try scrub(test).count == 1)
+        try test.append([10], epoch: 1)
+        try test.checkpoint()
+        #expect(test.log.recoveryPoint == test.log.logEndOffset)
     }
 
-    @Test
-    func `a corrupt segment can be repaired from a lagging replica that has the affected offsets`()
-        throws
-    {
-        let whole = try written()
-        let test = try written()
-        try flip(3, of: 150, "log", test)
-        let (scan, found) = try damage(test)
-        let midLogCorruption = try #require(found)
-        var behind = try TestLog()
-        for value in 0..<5 where behind.log.logEndOffset < midLogCorruption.end {
-            try behind.append(
-                [value, value + 1], size: 40, epoch: 0, time: Int64(1000 + 10 * value))
-        }
-        #expect(behind.log.logEndOffset < scan.nextOffset)
-        #expect(try repair(test, scan, from: behind))
-        #expect(try damage(test).1 == nil)
-        #expect(try test.readAll() == whole.readAll())
-    }
-
-    @Test func `a segment repair rejects batches from a different leader epoch`() throws {
-        let test = try written()
-        try flip(3, of: 150, "log", test)
-        var other = try TestLog()
-        for value in 0..<5 { try other.append([value, value + 1], size: 40, epoch: 3) }
-        let scan = try damage(test).0
-        let job = try #require(try test.log.beginRepair(scan, now: 2000))
-        while case .inProgress = try job.step() {}
-        guard case .needsBatches(let offset, let end) = try job.step() else {
-            Issue.record("no batches were requested")
-            return
-        }
-        let bytes = try other.log.read(from: offset, upTo: end, maxBytes: 300, minOneBatch: true)
-            .load()
-        #expect(throws: LogError.unexpectedEpoch(3, at: offset)) { try job.supply(bytes) }
-        try test.log.cleaningFailed(job)
-        try job.discard()
-    }
-
-    /// Builds two replicas of a log. One is compacted until no trace of a deleted key or an aborted transaction
-    /// remains.
-    private func compacted() throws -> (test: TestLog, whole: TestLog) {
-        var (test, whole) = (try TestLog(), try TestLog(seed: 2))
-        func both(_ body: (inout TestLog) throws -> Void) throws {
-            try body(&test)
-            try body(&whole)
-        }
-        var rules = CleanerConfig()
-        (rules.minCleanableRatio, rules.deleteRetention) = (0, .zero)
-        try both { log in
-            try log.append([("a", "1")])
-            try log.append([("deleted", "back")])
-            try log.append([("aborted", "back")], producer: 7, sequence: 0, transactional: true)
-            try log.append([("b", "1")])
-            try log.append([("c", "1")])
-            try log.append([("d", "1")])
-            try log.end(7, isCommit: false)
-            try log.append([("deleted", nil)])
-            try log.append([("later", "1")], producer: 7, sequence: 1, transactional: true)
-            try log.end(7, isCommit: true)
-        }
-        for round in 1...4 as ClosedRange<Int64> {
-            try both { try $0.close() }
-            try test.clean(rules, at: 2000 * round)
-        }
-        #expect(try test.contents().map(\.key).prefix(5) == ["a", "b", "c", "d", "later"])
-        #expect(try test.headers().filter(\.isControl).count == 1)
-        return (test, whole)
-    }
-
-    /// A replica that has not been compacted yet still has deleted values. Copying them would make them reappear
-    /// without their tombstones.
-    @Test func `repairing a compacted segment does not restore batches that compaction removed`()
-        throws
-    {
-        let (test, whole) = try compacted()
-        let before = try #require(test.system.contents(path("log")))
-        let sizes = try test.headers().map(\.sizeInBytes)
-        // Two removed batches precede the second one. Length and magic bytes are skipped, because corrupting them hides
-        // the batch boundaries.
-        let second = sizes[0] + 17..<sizes[0] + sizes[1]
-        let third = sizes[0] + sizes[1]..<sizes[0] + sizes[1] + sizes[2]
-        for byte in Array(second) + third
-        where !(8..<12).contains(byte - third.lowerBound) && byte != third.lowerBound + 16 {
-            try flip(byte % 7, of: byte, "log", test)
-            let (scan, found) = try damage(test)
-            #expect(found != nil, "byte \(byte)")
-            #expect(try repair(test, scan, from: whole), "byte \(byte)")
-            #expect((test.system.contents(path("log")) == before) as Bool, "byte \(byte)")
-        }
-    }
-
-    @Test func `repairing a compacted segment fails when its batch boundaries are corrupt`() throws
-    {
-        let (test, whole) = try compacted()
-        let start = try test.headers()[0].sizeInBytes
-        try flip(3, of: start + 10, "log", test)
-        let scan = try damage(test).0
-        #expect(throws: LogError.self) { try repair(test, scan, from: whole) }
-    }
-
-    @Test func `a segment repair fails when the other replica has compacted the missing records`()
-        throws
-    {
-        let (test, whole) = try compacted()
-        let start = try whole.headers()[0].sizeInBytes
-        try flip(3, of: start + 10, "log", whole)
-        let scan = try damage(whole).0
-        #expect(throws: LogError.self) { try repair(whole, scan, from: test) }
-    }
-
-    @Test
-    func `a segment repair rejects corrupt or empty data from a replica and requests it again`()
-        throws
-    {
+    @Test func `a later scan that finds the segment intact ends the damage`() throws {
         let test = try written()
         try flip(3, of: 300, "log", test)
-        let job = try #require(try test.log.beginRepair(damage(test).0, now: 2000))
-        while true {
-            guard case .inProgress = try job.step() else { break }
-        }
-        let bad = try written()
-        try flip(3, of: 300, "log", bad)
-        let bytes = try SharedBytes(#require(bad.system.contents(path("log"))))
-        #expect(throws: LogError.self) { try job.supply(bytes) }
-        #expect(throws: LogError.self) { try job.supply(.empty) }
-        guard case .needsBatches = try job.step() else {
-            Issue.record("the rejected batches were not requested again")
-            return
-        }
-        try test.log.cleaningFailed(job)
-        try job.discard()
+        #expect(try scrub(test).count == 1)
+        try flip(3, of: 300, "log", test)
+        #expect(try scrub(test) == [])
     }
 
     /// Builds a log with two sealed segments that contain committed and aborted transactions of two producers.
@@ -372,10 +234,10 @@ struct SegmentCorruptionTests {
         #expect(try damage(test).1 == nil)
         for bit in 0..<whole.count * 8 {
             try flip(bit % 8, of: bit / 8, "txnindex", test)
-            let (scan, found) = try damage(test)
+            let found = try damage(test).1
             #expect(found?.isInRecords == false, "bit \(bit)")
             #expect(found?.path == path("txnindex"), "bit \(bit)")
-            #expect(try repair(test, scan, from: nil), "bit \(bit)")
+            #expect(try rebuildIndex(test), "bit \(bit)")
             #expect((test.system.contents(path("txnindex")) == whole) as Bool, "bit \(bit)")
         }
         let others = [
@@ -385,9 +247,8 @@ struct SegmentCorruptionTests {
         for bytes in others {
             test.system.write(bytes, to: path("txnindex"))
             for segment in test.log.segments { segment.release() }
-            let (scan, found) = try damage(test)
-            #expect(found?.path == path("txnindex"))
-            #expect(try repair(test, scan, from: nil))
+            #expect(try damage(test).1?.path == path("txnindex"))
+            #expect(try rebuildIndex(test))
             #expect((test.system.contents(path("txnindex")) == whole) as Bool)
         }
         #expect(try damage(test).1 == nil)
@@ -409,8 +270,7 @@ struct SegmentCorruptionTests {
             test.system.write(bytes, to: second)
             try test.stopAndStart()
             test.log.recoveryPointWritten(test.log.recoveryPoint)
-            let (scan, found) = try damage(test, from: 8)
-            if found != nil { #expect(try repair(test, scan, from: nil)) }
+            if try damage(test, from: 8).1 != nil { #expect(try rebuildIndex(test, from: 8)) }
             let repaired = try entries(#require(test.system.contents(second)))
             #expect(repaired.map(\.producerID) == right.map(\.producerID), "bit \(bit)")
             #expect(repaired.map(\.lastOffset) == right.map(\.lastOffset), "bit \(bit)")
@@ -446,9 +306,8 @@ struct SegmentCorruptionTests {
         #expect(test.log.scan(at: 20, below: test.log.logEndOffset)?.nextOffset == 22)
     }
 
-    @Test func `a corrupt active segment is rolled and then repaired`() throws {
-        let whole = try written()
-        let test = try written()
+    @Test func `the log accepts appends after damage in its active segment`() throws {
+        var test = try written()
         let open = TestLog.directory + "/00000000000000000020.log"
         var bytes = try #require(test.system.contents(open))
         bytes[70] ^= 4
@@ -457,18 +316,20 @@ struct SegmentCorruptionTests {
         let (scan, found) = try damage(test, from: 20)
         #expect(found?.offset == 20)
         #expect(found?.end == 21)
-        #expect(try repair(test, scan, from: whole))
-        #expect(test.log.segments.map(\.baseOffset) == [0, 10, 20, 21])
-        #expect(try test.readAll() == whole.readAll())
+        test.log.recordDamage(of: scan)
+        try test.append([10], epoch: 1)
+        #expect(test.log.health.damagedRanges.map(\.offsets) == [20..<21])
+        #expect(try test.readAll(from: 21).map(\.baseOffset) == [21])
     }
 
-    @Test func `no repair starts for a segment that was truncated after its integrity scan`() throws
-    {
+    @Test func `a scan records no damage in a segment that was truncated since`() throws {
         let test = try written()
+        try flip(3, of: 400, "log", test)
         let (scan, _) = try damage(test)
         #expect(test.log.containsSegment(scan))
         try test.log.truncate(to: 4, now: 2000)
         #expect(!test.log.containsSegment(scan))
-        #expect(try test.log.beginRepair(scan, now: 2000) == nil)
+        test.log.recordDamage(of: scan)
+        #expect(test.log.health.isWhole)
     }
 }

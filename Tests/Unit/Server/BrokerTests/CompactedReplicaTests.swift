@@ -182,11 +182,14 @@ struct CompactedReplicaTests {
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo == .zero)
         #expect(replica.metrics().contains("\(name) 1\n"))
-        // No other replica exists to repair the corrupt range from.
-        #expect(replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
+        // No other replica can take the leadership over.
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.log.repairState == .failed)
         replica.disk.write(intact, to: CompactedReplica.path)
-        // The scrubber performs these two steps after a successful repair.
-        replica.partition.removeCorruptRange(at: replica.partition.corruptRanges[0].from)
+        // A new scan and this call have the same effect as the replacement of the log.
+        var scan = try #require(replica.partition.log.scan(from: 0, below: Offset(.max)))
+        while case .inProgress = try scan.step() {}
+        try replica.partition.log.segmentVerified(scan)
         replica.shard.recoveryManager.corruptionRepaired(in: replica.partition.key)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo > .zero)

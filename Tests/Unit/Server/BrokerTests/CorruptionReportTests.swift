@@ -1,6 +1,7 @@
 import Bytes
 import LogStorage
 import Model
+import Replication
 import TestSupport
 import Testing
 import Wire
@@ -13,18 +14,18 @@ import Wire
 @Suite("Reports of corrupt records")
 struct CorruptionReportTests {
     enum Resolution: CaseIterable {
-        case repair, truncation, retention, removal
+        case truncation, retention, removal
     }
 
     private static let line = "corrupt\t1\t0\torders-0 offsets 1 to 1"
     private let replica: VirtualReplica
     private var partition: Partition { replica.partition }
 
-    /// Creates a leader with three records, whose offset 1 is being repaired.
+    /// Creates a leader with three records, whose offset 1 is corrupt.
     init() throws {
-        replica = try VirtualReplica(3)
+        replica = try VirtualReplica(3, errors: { _ in })
         replica.shard.startCleanerAndScrubber()
-        partition.addCorruptRange(CorruptRange(from: 1, to: 2))
+        try replica.damageBatch(at: 1)
     }
 
     private func summaryAfterRefresh() -> String? {
@@ -37,43 +38,40 @@ struct CorruptionReportTests {
         resolution: Resolution
     ) throws {
         #expect(summaryAfterRefresh() == "")
-        partition.markUnrepaired(at: 1)
+        #expect(partition.firstCorruptRange(from: 0) == CorruptRange(from: 1, to: 2))
+        replica.loop.run(.seconds(10))
         #expect(summaryAfterRefresh() == Self.line)
-        try resolve(resolution)
-        #expect(summaryAfterRefresh() == "")
-    }
-
-    @Test(arguments: [Resolution.truncation, .retention, .removal])
-    func `a finding of the scrubber ends when its segment leaves the log`(resolution: Resolution)
-        throws
-    {
-        let findings = ScrubFindings(
-            partition.replicaManager,
-            metrics: ScrubMetrics(registry: partition.context.node.metrics))
-        func isNew() -> Bool {
-            replica.loop.run(.seconds(2))
-            return findings.add(.init(key: partition.key, baseOffset: 0), endingAt: 2)
-        }
-        let before = [isNew(), isNew()]
-        try resolve(resolution)
-        #expect(before + [isNew()] == [true, false, true])
-    }
-
-    private func resolve(_ resolution: Resolution) throws {
+        #expect(partition.firstCorruptRange(from: 0)?.isUnrepaired == true)
         switch resolution {
-        case .repair: partition.removeCorruptRange(at: 1)
-        case .truncation:
-            try partition.log.truncateFully(andStartAt: 0, now: 0)
-            partition.removeTruncatedCorruptRanges()
+        case .truncation: try partition.log.truncateFully(andStartAt: 0, now: 0)
         case .retention: _ = try partition.log.advanceLogStart(to: 2)
         case .removal: partition.replicaManager.partitions[partition.key] = nil
         }
+        #expect(summaryAfterRefresh() == "")
+        #expect(resolution == .removal || !partition.log.mayBeDamaged)
     }
 
-    @Test func `a corrupt range stays in the report while its repair is retried`() {
-        partition.markUnrepaired(at: 1)
-        partition.addCorruptRange(CorruptRange(from: 1, to: 2, isSuspected: true))
-        #expect(partition.corruptRanges.map(\.isUnrepaired) == [false])
+    @Test func `a corrupt range stays in the report while a new leader epoch retries its repair`() {
+        replica.loop.run(.seconds(12))
+        replica.lead(by: 2, in: 1)
         #expect(summaryAfterRefresh() == Self.line)
+        #expect(partition.log.repairState == .pending)
+    }
+
+    @Test(arguments: [(1, 3), (2, 1)] as [(Int, Offset)])
+    func `a leader does not count damaged uncommitted records while it looks for a successor`(
+        minInSync: Int, expectedEnd: Offset
+    ) throws {
+        let replica = try VirtualReplica(3, ["min.insync.replicas=\(minInSync)"], errors: { _ in })
+        let partition = replica.partition
+        replica.shard.startCleanerAndScrubber()
+        try replica.damageBatch(at: 1)
+        replica.lead(by: .none, in: 1)
+        partition.idleHighWatermark = 0
+        replica.lead(by: 1, in: 2)
+        replica.loop.run(.seconds(5))
+        #expect(partition.leader?.ownAcknowledgedEnd == expectedEnd)
+        replica.loop.run(.seconds(10))
+        #expect(partition.leader?.ownAcknowledgedEnd == 3)
     }
 }

@@ -20,12 +20,13 @@ struct FutureReplicaTests {
     @Test func `a rebuild does not start without enough free disk space`() throws {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
-        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
+        try replica.damageBatch(at: 1)
         replica.disk.free = replica.partition.log.size
-        #expect(!replica.partition.repairByRebuild())
-        #expect(replica.partition.future == nil)
+        replica.loop.run(.seconds(2))
+        #expect(replica.partition.future == nil && replica.partition.rebuildObstacle != nil)
         replica.disk.free = 1 << 40
-        #expect(replica.partition.repairByRebuild())
+        replica.loop.run(.seconds(2))
+        #expect(replica.partition.lifecycle.state == .building(.leader))
     }
 
     @Test func `a follower keeps its unreliable records while it builds their replacement`() throws
@@ -45,10 +46,10 @@ struct FutureReplicaTests {
 
     @Test func `a follower in the ISR keeps fetching while its rebuild waits`() throws {
         let replica = try VirtualReplica(3)
-        replica.shard.replicaManager.rebuildAttempts = ReplicaRebuilder.concurrentAttemptsMax
+        replica.shard.replicaManager.rebuilder.concurrentAttemptsMax = 0
         try replica.partition.log.markUnreliable(1..<3)
         replica.lead(by: 2, in: 1)
-        #expect(replica.partition.rebuilder?.admitFetch() == true)
+        #expect(replica.partition.mayFetch)
     }
 
     /// The follower's log ends at offset 3. An Apache Kafka leader sends no tombstone removal end.
@@ -67,7 +68,7 @@ struct FutureReplicaTests {
         try partition.appendFetched(records, leaderRemovalEnd: leaderRemovalEnd)
         #expect(partition.log.needsRebuild == needsRebuild)
         #expect(partition.log.tombstoneRemovalEnd == (needsRebuild ? leaderRemovalEnd ?? 6 : 0))
-        #expect(partition.rebuilder?.admitFetch() != false, "The follower joins the ISR at once.")
+        #expect(partition.mayFetch, "The follower joins the ISR at once.")
     }
 
     @Test func `a mirrored log passes no tombstone removal end to its followers`() throws {
@@ -93,17 +94,17 @@ struct FutureReplicaTests {
     @Test func `a follower whose rebuild waits for other rebuilds resumes fetching`() throws {
         let replica = try VirtualReplica(3)
         let partition = replica.partition
-        replica.shard.replicaManager.rebuildAttempts = ReplicaRebuilder.concurrentAttemptsMax
+        replica.shard.replicaManager.rebuilder.concurrentAttemptsMax = 0
         try partition.log.markUnreliable(1..<3)
         partition.apply(
             ReplicaAssignmentState(
                 leader: 2, leaderEpoch: 1, partitionEpoch: PartitionEpoch(1), replicas: [1, 2, 3],
                 inSyncReplicas: [2, 3]))
         replica.loop.run(.seconds(5))
-        #expect(partition.rebuilder?.admitFetch() == false && partition.rebuildObstacle == nil)
+        #expect(!partition.mayFetch && partition.rebuildObstacle == nil)
         replica.loop.run(.seconds(10))
-        #expect(partition.rebuilder?.admitFetch() == true && partition.rebuildObstacle != nil)
-        replica.shard.replicaManager.rebuildAttempts = 0
+        #expect(partition.mayFetch && partition.rebuildObstacle != nil)
+        replica.shard.replicaManager.rebuilder.concurrentAttemptsMax = 1
         replica.loop.run(.seconds(2))
         #expect(partition.lifecycle.state == .building(.leader) && partition.rebuildObstacle == nil)
     }
@@ -202,11 +203,10 @@ struct FutureReplicaTests {
         let replica = try VirtualReplica(
             3, compacted + ["replica.alter.log.dirs.io.max.bytes.per.second=1"])
         replica.lead(by: 2, in: 1)
-        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
         if isMove {
             replica.partition.move(to: replica.directories[1])
         } else {
-            #expect(replica.partition.repairByRebuild())
+            try replica.damageBatch(at: 1)
         }
         replica.loop.run(.milliseconds(10))
         #expect(try replica.leftoverDirectories().count == 1)
@@ -217,7 +217,7 @@ struct FutureReplicaTests {
         #expect(replica.partition.future == nil)
         #expect(try replica.leftoverDirectories() == [])
         #expect(try target.applyMeasurement(FileSystemUsage(at: target.path, on: replica.disk)))
-        #expect(isMove || replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
+        #expect(isMove || replica.partition.rebuildObstacle != nil)
     }
 
     /// The kernel reports a sync error only once. The next sync would succeed although the copy has lost data.
@@ -366,46 +366,17 @@ struct FutureReplicaTests {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
         replica.partition.move(to: replica.directories[1])
-        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
-        #expect(replica.partition.repairByRebuild())
-        #expect(replica.partition.lifecycle.source == .leader)
-        replica.loop.run(.seconds(2))
-        replica.lead(by: 3, in: 2)
+        try replica.damageBatch(at: 1)
+        for leader in [2, 3] as [BrokerID] {
+            replica.lead(by: leader, in: LeaderEpoch(leader.rawValue))
+            replica.loop.run(.seconds(2))
+            #expect(replica.partition.lifecycle.source == .leader)
+            #expect(replica.partition.future?.directory === replica.directories[1])
+        }
+        // The damage ends, so the rebuild gives way to the move.
+        try replica.partition.log.advanceLogStart(to: 2)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.directory === replica.directories[1])
-    }
-}
-
-@Suite("Corrupt ranges that could not be repaired")
-struct UnrepairedCorruptRangeTests {
-    /// Creates a follower with a recorded corrupt range. The log is actually intact, so any recheck clears the range.
-    private func replica() throws -> VirtualReplica {
-        let replica = try VirtualReplica(3, ["log.cleanup.policy=compact"])
-        replica.lead(by: 2, in: 1)
-        replica.shard.startCleanerAndScrubber()
-        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
-        return replica
-    }
-
-    @Test(arguments: [1, 3] as [BrokerID])
-    func `an unrepaired corrupt range is rechecked when the leader changes`(leader: BrokerID) throws
-    {
-        let replica = try replica()
-        replica.partition.markUnrepaired(at: 1)
-        replica.loop.run(.seconds(10))
-        #expect(replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
-        replica.lead(by: leader, in: 2)
-        replica.loop.run(.seconds(10))
-        #expect(replica.partition.corruptRanges == [])
-    }
-
-    @Test func `a corrupt range is rechecked when a leader change interrupts the rebuild`() throws {
-        let replica = try replica()
-        #expect(replica.partition.repairByRebuild())
-        replica.lead(by: 3, in: 2)
-        replica.loop.run(.seconds(10))
-        #expect(replica.partition.future == nil)
-        #expect(replica.partition.corruptRanges == [])
     }
 }
 

@@ -90,6 +90,21 @@ struct VirtualReplica {
                 replicas: [1, 2, 3], inSyncReplicas: leader == 1 ? [1] : [1, 2, 3]))
     }
 
+    /// Flips a bit in the batch at `offset`, and records the damage as the scrubber would.
+    func damageBatch(at offset: Offset) throws {
+        let log = partition.log
+        let slice = try log.read(from: offset, upTo: offset.next, maxBytes: 1, minOneBatch: true)
+        let path = log.segmentPath(at: offset)
+        var bytes = try #require(disk.contents(path))
+        bytes[slice.start.position + slice.count - 1] ^= 1
+        disk.write(bytes, to: path)
+        log.releaseFiles()
+        var scan = try #require(log.scan(at: offset, below: log.logEndOffset))
+        _ = try scan.step()
+        log.recordDamage(of: scan)
+        partition.checkForDamage()
+    }
+
     /// Returns the names of the partition's future-replica and deleted-log directories.
     func leftoverDirectories() throws -> [String] {
         try directories.flatMap { try disk.list($0.path).map(\.name) }

@@ -112,10 +112,6 @@ struct DiskCorruptionTests {
         fixture.cluster.time.advance(.seconds(3))
         try #require(
             fixture.cluster.checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil)
-        let rejections = fixture.cluster.timeline.last(.max) {
-            $0.contains("unexpected leader epoch")
-        }
-        #expect(!rejections.isEmpty)
         fixture.finish()
     }
 
@@ -176,10 +172,10 @@ struct DiskCorruptionTests {
         fixture.finish()
     }
 
-    /// The corruption hides the batch's last offset, so the lagging followers cannot fetch past it and rejoin the ISR.
-    /// No other ISR member has the data, so the leader must repair it from an out-of-sync replica.
+    /// The corruption hides the batch's last offset. The lagging followers must still be able to fetch the later
+    /// batches of that segment, because they can take the leadership over only after they have rejoined the ISR.
     @Test(arguments: [1, 2, 3])
-    func `a leader that is the only ISR member repairs corruption from out-of-sync replicas`(
+    func `a leader that is the only ISR member is repaired when its followers return`(
         seed: UInt64
     ) throws {
         var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
@@ -254,6 +250,68 @@ struct DiskCorruptionTests {
             time.advance(atMost: .seconds(30)) {
                 fixture.state(of: fixture.topicPartition)?.isr.count == 2
             })
+        fixture.finish()
+    }
+
+    /// The follower lacks the space for a rebuild, and has a hole above the high watermark of the restarted leader. It
+    /// may join the ISR only after its rebuild, or after the third replica has helped to commit the damaged records.
+    @Test(arguments: [false, true])
+    func
+        `a follower that cannot rebuild its log does not count for the commit of its damaged records`(
+            startsThirdReplica: Bool
+        ) throws
+    {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.settings = [
+            "replica.high.watermark.checkpoint.interval.ms=600000",
+            "election.log.comparison.timeout.ms=1000",
+            "log.flush.offset.checkpoint.interval.ms=1000",
+        ]
+        let fixture = ScenarioFixture(516, plan, segmentBytes: 1_024, partitionCount: 1)
+        let (time, checker) = (fixture.cluster.time, fixture.cluster.checker)
+        let paths = fixture.closedSegmentBatches(of: try fixture.leader(), atLeast: 50).map(\.path)
+        let (damaged, last, third) = try fixture.killAllReplicasLeaderLast()
+        checker.recordCorruption(of: fixture.topicPartition, on: damaged.id)
+        damaged.disk.resize(try #require(paths.first { $0 != paths.first }), to: 2)
+        damaged.disk.freeBytes = (1 << 20) + 1_024
+        for node in [damaged, last] {
+            node.disk.remove("/data/replication-offset-checkpoint")
+            node.start()
+        }
+        #expect(!fixture.acknowledgesMore(1, within: .seconds(15)))
+        #expect(fixture.state(of: fixture.topicPartition)?.isr == [last.id])
+        if startsThirdReplica {
+            third.start()
+            #expect(fixture.waitUntilAllInSync(within: .seconds(10)))
+        }
+        damaged.disk.freeBytes = nil
+        #expect(fixture.acknowledgesMore(within: .seconds(10)))
+        time.advance(.seconds(3))
+        #expect(checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil)
+        fixture.finish()
+    }
+
+    /// Each batch is intact on one replica at least, but no replica has an intact log.
+    @Test(arguments: [[[0], [1], [2]], [[0, 1], [1, 2], [0, 2]]])
+    func `replicas that are damaged at different offsets rebuild each other`(damage: [[Int]]) throws
+    {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.settings = [
+            "log.scrub.interval.ms=1000", "log.flush.offset.checkpoint.interval.ms=1000",
+        ]
+        let fixture = ScenarioFixture(517, plan, segmentBytes: 2_048, partitionCount: 1)
+        let (time, checker) = (fixture.cluster.time, fixture.cluster.checker)
+        let batches = fixture.closedSegmentBatches(of: try fixture.leader(), atLeast: 12)
+        for (node, indexes) in zip(fixture.cluster.nodes.filter(\.role.isBroker), damage) {
+            for batch in indexes.map({ batches[4 * $0 + 1] }) {
+                #expect(node.disk.flipBit(3, ofByte: batch.bytes.lowerBound + 30, in: batch.path))
+            }
+            checker.recordCorruption(of: fixture.topicPartition, on: node.id)
+        }
+        for _ in 0..<60 where checker.unrepairedCorruption(of: [fixture.topicPartition]) != nil {
+            time.advance(.milliseconds(500))
+        }
+        #expect(checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil)
         fixture.finish()
     }
 

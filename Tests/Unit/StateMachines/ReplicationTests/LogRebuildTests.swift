@@ -13,18 +13,45 @@ struct LogRebuildTests {
         return rebuild
     }
 
+    private func admits(
+        _ rebuild: LogRebuild, from logEnd: Offset, damageEnd: Offset = 0, isInSync: Bool = false
+    ) -> Bool {
+        rebuild.admitsFetch(
+            from: logEnd, damageEnd: damageEnd, highWatermark: 0, isInSync: isInSync)
+    }
+
+    @Test(
+        arguments: [nil, .noSpace, .busy, .failure("refused")] as [LogRebuild.Obstacle?],
+        [false, true])
+    func `a follower does not acknowledge damaged records that may be uncommitted`(
+        obstacle: LogRebuild.Obstacle?, isInSync: Bool
+    ) {
+        var rebuild = lagging()
+        rebuild.setObstacle(obstacle)
+        #expect(!admits(rebuild, from: 110, damageEnd: 101, isInSync: isInSync))
+        rebuild.leaderResponded(highWatermark: 101)
+        let isAdmitted = admits(rebuild, from: 110, damageEnd: 101, isInSync: isInSync)
+        #expect(isAdmitted == (isInSync || obstacle != nil))
+    }
+
+    @Test func `records that all replicas have lost do not block later commits`() {
+        var rebuild = lagging()
+        rebuild.setObstacle(.noIntactCopy)
+        #expect(admits(rebuild, from: 110, damageEnd: 101))
+    }
+
     @Test func `a follower that lacks records fetches only below the high watermark`() {
         var rebuild = lagging()
-        #expect([99, 100].map(rebuild.admitsFetch) == [true, false])
+        #expect([99, 100].map { admits(rebuild, from: $0) } == [true, false])
         rebuild.leaderResponded(highWatermark: 120)
-        #expect([100, 120].map(rebuild.admitsFetch) == [true, false])
-        #expect(!LogRebuild().admitsFetch(from: 0))
+        #expect([100, 120].map { admits(rebuild, from: $0) } == [true, false])
+        #expect(!admits(LogRebuild(), from: 0))
     }
 
     @Test func `a follower that lacks records joins the ISR if an obstacle prevents the rebuild`() {
         var rebuild = lagging()
         rebuild.setObstacle(.noSpace)
-        #expect(rebuild.admitsFetch(from: 100))
+        #expect(admits(rebuild, from: 100))
     }
 
     @Test func `an attempt starts only after the log has caught up`() {
@@ -35,15 +62,15 @@ struct LogRebuildTests {
     @Test func `failed attempts are retried with a backoff, and a cancelled attempt at once`() {
         var rebuild = lagging()
         rebuild.attemptStarted(now: at(0))
-        rebuild.attemptEnded(failure: nil, now: at(0))
+        rebuild.replacement = nil
         #expect(rebuild.isAttemptDue(logEnd: 100, now: at(0)))
         for seconds in [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 1_800, 1_800] as [Int64] {
             rebuild.attemptStarted(now: at(0))
-            rebuild.attemptEnded(failure: .failure("refused"), now: at(0))
+            rebuild.attemptFailed(.failure("refused"), now: at(0))
             #expect(!rebuild.isAttemptDue(logEnd: 100, now: at(seconds - 1)))
             #expect(rebuild.isAttemptDue(logEnd: 100, now: at(seconds)))
         }
-        #expect(rebuild.admitsFetch(from: 100))
+        #expect(admits(rebuild, from: 100))
     }
 }
 

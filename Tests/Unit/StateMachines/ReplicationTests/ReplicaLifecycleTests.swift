@@ -1,3 +1,4 @@
+import Model
 import Replication
 import Testing
 
@@ -16,6 +17,14 @@ struct ReplicaLifecycleTests {
         #expect(hasBegun && lifecycle.isPaused)
         lifecycle.replacementEnded()
         #expect(lifecycle.state == .serving)
+    }
+
+    @Test func `discarding the replacement ends the attempt but not the rebuild`() {
+        var lifecycle = building(from: .leader)
+        lifecycle.rebuild = LogRebuild()
+        lifecycle.rebuild?.attemptStarted(now: .zero)
+        lifecycle.replacementEnded()
+        #expect(lifecycle.rebuild?.isAttemptDue(logEnd: .zero, now: .zero) == true)
     }
 
     @Test func `an interrupted swap keeps the replacement`() {
