@@ -36,9 +36,9 @@ package final class ConnectionManager {
             let rate = context.image.quota(
                 .connectionCreationRate, address: Identifier(address),
                 alias: PeerAddress.aclHost(of: address)),
-            !context.node.clientQuotas.tryConsumeOne(
-                of: .init(limit: .connectionCreationRate, address: address), rate: rate,
-                burstSeconds: context.quotaWindows.burstSeconds, at: context.loop.now)
+            !context.node.clientQuotas.tryRecordOne(
+                of: .init(limit: .connectionCreationRate, address: address), limit: rate,
+                over: context.quotaWindows, at: context.loop.now)
         {
             return .creationRate
         }

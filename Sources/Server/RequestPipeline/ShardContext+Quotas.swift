@@ -25,9 +25,9 @@ extension ShardContext {
             let found = image.quota(
                 limit, user: context.user, clientID: context.header.clientID ?? "")
         else { return .zero }
-        let throttleTime = node.clientQuotas.consume(
-            Double(bytes), of: .init(limit: limit, share: found.share), rate: found.value,
-            burstSeconds: quotaWindows.burstSeconds, at: loop.now)
+        let throttleTime = node.clientQuotas.record(
+            Double(bytes), of: .init(limit: limit, share: found.share), limit: found.value,
+            over: quotaWindows, at: loop.now)
         if throttleTime > .zero { context.recordThrottle(of: throttleTime, by: limit.rawValue) }
         return throttleTime
     }

@@ -3,11 +3,11 @@ public import Metadata
 public import Model
 internal import Synchronization
 
-/// The token buckets that enforce client quotas (KIP-13), like Kafka's `ClientQuotaManager`. Each quota entity has one
-/// bucket, which all event loops share.
+/// The usage of the client quotas (KIP-13), like Kafka's `ClientQuotaManager`. All event loops share it. As in Kafka,
+/// each quota entity has a `SampledRate`, except that controller mutations use a `TokenBucket` (KIP-599).
 ///
-/// Clients choose their own IDs, so the number of entities is unbounded. A full bucket is equivalent to a new one and
-/// is therefore evicted. Only the buckets of recently active clients remain.
+/// Clients choose their own IDs, so the number of entities is unbounded. An expired rate or a full bucket is equivalent
+/// to a new one, and is therefore evicted.
 public final class ClientQuotaManager: Sendable {
     public struct Key: Hashable, Sendable {
         public let limit: ClientQuotaType
@@ -22,63 +22,69 @@ public final class ClientQuotaManager: Sendable {
         }
     }
 
-    private struct State {
-        var buckets: [Key: TokenBucket] = [:]
-        var countMax = ClientQuotaManager.evictionThreshold
+    private struct Table<Usage> {
+        var entries: [Key: Usage] = [:]
+        private var countMax = ClientQuotaManager.evictionThreshold
+
+        /// Removes the entries that satisfy `isUnused` if the table has doubled since the last eviction.
+        mutating func evict(where isUnused: (Usage) -> Bool) {
+            guard entries.count > countMax else { return }
+            entries = entries.filter { !isUnused($0.value) }
+            countMax = max(ClientQuotaManager.evictionThreshold, entries.count * 2)
+        }
     }
 
-    /// The number of buckets above which full buckets are evicted.
+    /// The number of entries of a table above which its unused entries are evicted.
     static let evictionThreshold = 1_000
-    private let state = Mutex(State())
+    private let rates = Mutex(Table<SampledRate>())
+    private let buckets = Mutex(Table<TokenBucket>())
 
-    var count: Int { state.withLock { $0.buckets.count } }
+    var count: Int { rates.withLock { $0.entries.count } + buckets.withLock { $0.entries.count } }
 
-    /// Consumes `amount` tokens and returns the throttle time. The bucket holds at most `rate * seconds` tokens.
+    /// Records `amount`, and returns the throttle time for a quota of `limit` per second.
+    public func record(
+        _ amount: Double, of key: Key, limit: Double, over windows: QuotaWindows, at now: Instant
+    ) -> Duration {
+        withRate(of: key, over: windows, at: now) { rate in
+            rate.record(amount, over: windows, at: now)
+            return rate.throttleTime(limit: limit, over: windows, at: now)
+        }
+    }
+
+    /// Records one event and returns true, or returns false if the event would exceed the quota.
+    public func tryRecordOne(
+        of key: Key, limit: Double, over windows: QuotaWindows, at now: Instant
+    ) -> Bool {
+        withRate(of: key, over: windows, at: now) { rate in
+            rate.record(1, over: windows, at: now)
+            guard rate.throttleTime(limit: limit, over: windows, at: now) > .zero else {
+                return true
+            }
+            rate.record(-1, over: windows, at: now)
+            return false
+        }
+    }
+
+    /// Consumes `amount` tokens and returns the throttle time. The bucket holds at most `rate * burstSeconds` tokens.
     public func consume(
         _ amount: Double, of key: Key, rate: Double, burstSeconds: Double, at now: Instant
     ) -> Duration {
-        withBucket(of: key, rate: rate, burstSeconds: burstSeconds, at: now) { bucket in
-            bucket.tokens -= amount
-            return bucket.throttleTime
-        }
-    }
-
-    /// Consumes `amount` tokens like `consume`, but limits the deficit to one burst.
-    func consumeWithBoundedDeficit(
-        _ amount: Double, of key: Key, rate: Double, burstSeconds: Double, at now: Instant
-    ) -> Duration {
-        withBucket(of: key, rate: rate, burstSeconds: burstSeconds, at: now) { bucket in
-            bucket.consume(amount, overdrawingUpTo: burstSeconds)
-            return bucket.throttleTime
-        }
-    }
-
-    /// Consumes one token. Returns false if no token is available.
-    public func tryConsumeOne(of key: Key, rate: Double, burstSeconds: Double, at now: Instant)
-        -> Bool
-    {
-        withBucket(of: key, rate: rate, burstSeconds: burstSeconds, at: now) { bucket in
-            guard bucket.tokens >= 1 else { return false }
-            bucket.tokens -= 1
-            return true
-        }
-    }
-
-    private func withBucket<R: Sendable>(
-        of key: Key, rate: Double, burstSeconds: Double, at now: Instant,
-        _ body: (inout TokenBucket) -> R
-    ) -> R {
-        state.withLock { state in
-            var bucket = state.buckets[key] ?? TokenBucket()
+        buckets.withLock { table in
+            var bucket = table.entries[key] ?? TokenBucket()
             bucket.refill(at: now, rate: rate, seconds: burstSeconds)
-            let result = body(&bucket)
-            state.buckets[key] = bucket
-            if state.buckets.count > state.countMax {
-                state.buckets = state.buckets.filter {
-                    !$0.value.isFull(at: now, seconds: burstSeconds)
-                }
-                state.countMax = max(Self.evictionThreshold, state.buckets.count * 2)
-            }
+            bucket.tokens -= amount
+            table.entries[key] = bucket
+            table.evict { $0.isFull(at: now, seconds: burstSeconds) }
+            return bucket.throttleTime
+        }
+    }
+
+    private func withRate<R: Sendable>(
+        of key: Key, over windows: QuotaWindows, at now: Instant, _ body: (inout SampledRate) -> R
+    ) -> R {
+        rates.withLock { table in
+            let result = body(&table.entries[key, default: SampledRate()])
+            table.evict { $0.isExpired(over: windows, at: now) }
             return result
         }
     }

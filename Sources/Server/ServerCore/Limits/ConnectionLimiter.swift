@@ -12,8 +12,8 @@ public final class ConnectionLimiter: Sendable {
         var total = 0
         var byAddress: [String: Int] = [:]
         var byListener: [String: Int] = [:]
-        var brokerRate = TokenBucket()
-        var listenerRates: [String: TokenBucket] = [:]
+        var brokerRate = SampledRate()
+        var listenerRates: [String: SampledRate] = [:]
     }
 
     private let state: Mutex<State>
@@ -83,20 +83,20 @@ public final class ConnectionLimiter: Sendable {
     public func recordAccept(on listener: String, countsForBroker: Bool, at now: Instant)
         -> Duration
     {
-        func consume(_ bucket: inout TokenBucket, rate: Int) -> Duration {
-            bucket.refill(at: now, rate: Double(rate), seconds: windows.burstSeconds)
-            bucket.consume(1, overdrawingUpTo: windows.burstSeconds)
-            return min(bucket.throttleTime, windows.length)
+        func record(in usage: inout SampledRate, rate: Int) -> Duration {
+            usage.record(1, over: windows, at: now)
+            return min(
+                usage.throttleTime(limit: Double(rate), over: windows, at: now), windows.length)
         }
         return state.withLock { state in
             var delay = Duration.zero
             if countsForBroker, let rate = state.limits.creationRate {
-                delay = consume(&state.brokerRate, rate: rate)
+                delay = record(in: &state.brokerRate, rate: rate)
             }
             if let rate = state.limits.creationRateByListener[listener] {
                 delay = max(
                     delay,
-                    consume(&state.listenerRates[listener, default: TokenBucket()], rate: rate))
+                    record(in: &state.listenerRates[listener, default: SampledRate()], rate: rate))
             }
             return delay
         }

@@ -97,10 +97,10 @@ public final class RequestQuota: Sendable {
         if !isExempt { _ = consume(Double(nanoseconds), at: now) }
     }
 
-    /// Takes `nanoseconds` from the group's bucket, which gains 10 ms per second for each percent of the quota.
+    /// Records `nanoseconds` for the group, which may use 10 ms per second for each percent of the quota.
     private func consume(_ nanoseconds: Double, at now: Instant) -> Duration {
-        manager.consumeWithBoundedDeficit(
+        manager.record(
             nanoseconds, of: .init(limit: .requestPercentage, share: group),
-            rate: min(percentage, 1e9) * 1e7, burstSeconds: windows.burstSeconds, at: now)
+            limit: min(percentage, 1e9) * 1e7, over: windows, at: now)
     }
 }

@@ -23,12 +23,6 @@ struct TokenBucket {
         lastRefill = now
     }
 
-    /// Consumes `amount` tokens, but overdraws the bucket by at most `rate * seconds`. Callers that cap the throttle
-    /// time use this, because their deficit could otherwise grow without limit.
-    mutating func consume(_ amount: Double, overdrawingUpTo seconds: Double) {
-        tokens = max(tokens - amount, -max(rate * seconds, 1))
-    }
-
     /// Whether the bucket has refilled completely by `now`.
     func isFull(at now: Instant, seconds: Double) -> Bool {
         var filled = self

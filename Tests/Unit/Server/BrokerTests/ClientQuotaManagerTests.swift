@@ -9,6 +9,7 @@ import Testing
 @Suite("Client quotas")
 struct ClientQuotaManagerTests {
     private let quotas = ClientQuotaManager()
+    private let windows = QuotaWindows(BrokerSettings())
 
     private func at(_ milliseconds: Int64) -> Instant {
         Instant.zero + .seconds(100) + .milliseconds(milliseconds)
@@ -19,7 +20,7 @@ struct ClientQuotaManagerTests {
     }
 
     private func take(_ bytes: Double, _ client: Identifier = "a", at time: Int64) -> Duration {
-        quotas.consume(bytes, of: key(client), rate: 1000, burstSeconds: 10, at: at(time))
+        quotas.record(bytes, of: key(client), limit: 1000, over: windows, at: at(time))
     }
 
     @Test func `a byte-rate quota allows a burst and throttles the excess`() {
@@ -32,16 +33,28 @@ struct ClientQuotaManagerTests {
         #expect(take(10_001, at: 3_600_000) == .milliseconds(1))
     }
 
+    @Test func `a client at twice its quota is throttled after half of the burst time`() {
+        let throttleTimes = (0..<6).map { take(2_000, at: $0 * 1_000).inMilliseconds }
+        #expect(throttleTimes == [0, 0, 0, 0, 0, 2_000])
+    }
+
+    @Test func `usage counts until its sample is older than all windows`() {
+        #expect(take(100_000, at: 0) == .seconds(90))
+        #expect(take(1, at: 10_999) > .seconds(89))
+        #expect(take(1, at: 11_000) == .zero)
+    }
+
     @Test(arguments: [1e-16, 1e-300, Double.leastNonzeroMagnitude])
     func `the throttle time for a tiny rate is capped at Int32.max milliseconds`(rate: Double) {
-        let throttle = quotas.consume(1, of: key("a"), rate: rate, burstSeconds: 10, at: at(0))
+        let throttle = quotas.record(1, of: key("a"), limit: rate, over: windows, at: at(0))
         #expect(throttle == .milliseconds(Int32.max))
     }
 
     @Test func `the connection rate quota rejects connections above the rate`() {
         let address = ClientQuotaManager.Key(limit: .connectionCreationRate, address: "10.0.0.1")
+        let twoWindows = QuotaWindows(BrokerSettings(fromFile: ["quota.window.num": "2"]))
         func mayConnect(_ time: Int64) -> Bool {
-            quotas.tryConsumeOne(of: address, rate: 2, burstSeconds: 1, at: at(time))
+            quotas.tryRecordOne(of: address, limit: 2, over: twoWindows, at: at(time))
         }
         #expect(mayConnect(0) && mayConnect(0) && !mayConnect(0) && !mayConnect(400))
         // Rejected connections do not consume quota.
@@ -97,11 +110,11 @@ struct ClientQuotaManagerTests {
         #expect(try !isLimited("INTERNAL", .broker, two))
     }
 
-    @Test func `the quota state of a client is removed once its quota has refilled`() {
+    @Test func `the quota state of a client is removed once its samples have expired`() {
         for number in 0..<5_000 {
-            _ = take(1, "client \(number)", at: Int64(number) * 10)
+            _ = take(1, "client \(number)", at: Int64(number) * 20)
         }
         #expect(quotas.count <= 2 * ClientQuotaManager.evictionThreshold)
-        #expect(take(10_001, "client 4999", at: 49_990) == .milliseconds(2))
+        #expect(take(10_001, "client 4999", at: 99_980) == .milliseconds(2))
     }
 }

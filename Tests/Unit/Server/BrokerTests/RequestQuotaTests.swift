@@ -25,7 +25,7 @@ struct RequestQuotaTests {
 
     @Test func `a client is throttled until its request time is back within the quota`() {
         #expect(request(taking: .seconds(1)).throttleTime == .zero)
-        // The request takes 50 ms, during which the client earns 5 ms.
+        // The request takes 50 ms, during which the measured time grows by as much.
         let throttled = request(taking: .milliseconds(50))
         #expect(throttled.throttleTime == .milliseconds(450))
         #expect(request(by: "b", taking: .zero).throttleTime == .zero)
@@ -34,10 +34,9 @@ struct RequestQuotaTests {
         #expect(throttled.throttleTime == .milliseconds(450))
     }
 
-    @Test func `the throttle time is at most one quota window, and the deficit at most one burst`()
-    {
+    @Test func `the throttle time is at most one quota window, and ends when the sample expires`() {
         #expect(request(taking: .seconds(3_600)).throttleTime == .seconds(1))
-        loop.advance(.seconds(10))
+        loop.advance(.seconds(11))
         #expect(request(taking: .zero).throttleTime == .zero)
     }
 
@@ -45,7 +44,7 @@ struct RequestQuotaTests {
         let quota = request(taking: .zero)
         quota.measureDispatch {
             loop.advance(.milliseconds(1_050))
-            #expect(quota.throttleTime == .milliseconds(500))
+            #expect(quota.throttleTime == .milliseconds(450))
         }
         #expect(quota.takeUnreportedTime() == .milliseconds(1_050))
     }
