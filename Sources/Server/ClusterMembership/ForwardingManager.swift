@@ -1,4 +1,4 @@
-internal import Bytes
+package import Bytes
 internal import Configuration
 internal import Model
 internal import Ports
@@ -30,6 +30,7 @@ package final class ForwardingManager {
     /// The state of one forwarded request across its attempts.
     private struct ForwardedRequest {
         let context: RequestContext
+        let frame: SharedBytes
         let deadline: Instant
         let isFromMartletClient: Bool
         /// The ID of a request that must not execute twice, or nil for all other requests.
@@ -55,7 +56,11 @@ package final class ForwardingManager {
     }
 
     /// Forwards a request and completes `context`. `software` is nil if the request has no client connection.
-    package func forward(_ context: RequestContext, from software: ClientSoftware?) {
+    ///
+    /// - Parameter frame: The header and the body to send instead of the client's request.
+    package func forward(
+        _ context: RequestContext, as frame: SharedBytes? = nil, from software: ClientSoftware?
+    ) {
         guard inFlight < Self.inFlightMax else {
             node.log.write(.warn, "forwardRejected", peer: "clients", ["inFlight": inFlight])
             context.closeConnection()
@@ -68,7 +73,7 @@ package final class ForwardingManager {
             ? ForwardingID(UUID.random { node.world.entropy.next() }) : nil
         attempt(
             ForwardedRequest(
-                context: context, deadline: loop.now + timeout,
+                context: context, frame: frame ?? context.frame, deadline: loop.now + timeout,
                 isFromMartletClient: software?.name == PeerAPIVersions.softwareName, id: id))
     }
 
@@ -80,7 +85,7 @@ package final class ForwardingManager {
             return
         }
         var request = EnvelopeRequest()
-        request.requestData = context.frame
+        request.requestData = forwarded.frame
         let principal = Principal(
             context.principal, isTokenAuthenticated: context.isTokenAuthenticated)
         do throws(EncodeError) {
@@ -138,15 +143,17 @@ package final class ForwardingManager {
         }
     }
 
-    /// Sends the controller's response frame to the client. The frame is unchanged, unless the client exceeds its
-    /// request quota on this broker and the response must report the throttle time.
+    /// Sends the controller's response frame to the client. The frame is unchanged, unless the response must report
+    /// the throttle time of this broker's request quota, or results that this broker has decided.
     private static func relay(_ frame: SharedBytes, to context: RequestContext) {
         let type = MessageCatalogue.responses.first { $0.apiKey == context.header.apiKey }
         guard let type, let response = decode(type, frame, version: context.version) else {
             context.recordOutcome(errors: nil)
             return context.respond(pieces: [.bytes(frame)])
         }
-        guard context.requestThrottleTime == .zero else { return context.respond(response) }
+        guard context.requestThrottleTime == .zero, !context.hasResponseFilter else {
+            return context.respond(response)
+        }
         context.recordOutcome(response)
         context.respond(pieces: [.bytes(frame)])
     }

@@ -47,7 +47,7 @@ public final class RequestContext: Sendable {
     private let onRedirect: (@Sendable (SharedBytes?) -> Void)?
     /// The budget to which the request frame is charged until this object is released.
     private let budget: RequestBudget?
-    /// The filter that adds authorization errors to the response.
+    /// The filter that adds the results of entries that the handler does not see, such as authorization errors.
     private let responseFilter: (any AnyResponseFilter)?
     /// The request's original context, which holds the memory charges. Nil unless this context has a `responseFilter`.
     private let original: RequestContext?
@@ -91,7 +91,8 @@ public final class RequestContext: Sendable {
         self.origin = origin
     }
 
-    /// Creates a context for the same request that applies `responseFilter` to the response before sending it.
+    /// Creates a context for the same request that applies `responseFilter` to the response, and then the filters of
+    /// `original`.
     package init(_ original: RequestContext, filteredBy responseFilter: any AnyResponseFilter) {
         header = original.header
         body = original.body
@@ -144,12 +145,20 @@ public final class RequestContext: Sendable {
     /// The throttle time that the client's `request_percentage` quota requires in the response.
     package var requestThrottleTime: Duration { quota?.throttleTime ?? .zero }
 
+    /// True if `respond` changes a response, so that a frame from the controller cannot be sent as it is.
+    package var hasResponseFilter: Bool { responseFilter != nil }
+
+    private func filtered<Response: ResponseMessage>(_ response: Response) -> Response {
+        guard let responseFilter, let original else { return response }
+        return original.filtered(responseFilter.apply(response))
+    }
+
     /// Encodes `response` on the caller's event loop and sends it. `version` defaults to the version of the request.
     /// The response's throttle time is raised to `requestThrottleTime`.
     public func respond(_ response: some ResponseMessage, version: Int16? = nil) {
         // Optional chaining would look up the metadata of an optional type for every response.
         var response = response
-        if let responseFilter { response = responseFilter.apply(response) }
+        if hasResponseFilter { response = filtered(response) }
         recordOutcome(response)
         if let quota {
             response.throttleTimeMs = max(
@@ -222,7 +231,7 @@ public final class RequestContext: Sendable {
     }
 
     /// Logs the failure and closes the connection, so that the client does not wait for the response.
-    private func encodingFailed(_ error: EncodeError) {
+    package func encodingFailed(_ error: EncodeError) {
         if case .connection(let connection, _) = origin {
             connection.run { [header, peer] in
                 $0.server.logEncodingFailure(to: header, error, peer: peer)
@@ -251,7 +260,7 @@ public final class RequestContext: Sendable {
     /// also carries `response`, because the request may have executed.
     package func redirect(with response: some ResponseMessage) {
         guard let onRedirect else { preconditionFailure("The request was not forwarded.") }
-        let response = responseFilter?.apply(response) ?? response
+        let response = filtered(response)
         do throws(EncodeError) {
             let frame = try encodeResponse(
                 response, version: version, correlationID: header.correlationID)

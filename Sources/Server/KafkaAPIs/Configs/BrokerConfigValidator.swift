@@ -11,8 +11,6 @@ internal import WireMessages
 /// The validation of dynamic broker configs before a broker forwards them to the controller, like the preprocessing in
 /// Kafka's `ConfigAdminManager`. The controller cannot do this, because it knows neither the broker's
 /// `server.properties` nor its files and addresses.
-///
-/// If a broker resource is invalid, the broker rejects the whole request, so that nothing changes.
 enum BrokerConfigValidator {
     /// The requested change of one broker resource.
     private struct Change {
@@ -23,10 +21,8 @@ enum BrokerConfigValidator {
         let replacesAll: Bool
     }
 
-    private typealias Rejection = (resource: Identifier, reason: String)
-
     static func forward(_ request: IncrementalAlterConfigsRequest, _ scope: RequestScope) {
-        let changes = request.resources.filter { isBroker($0.resourceType) }.map { resource in
+        let changes = request.resources.filter { $0.resource.kind == .broker }.map { resource in
             // The controller rejects a resource that has an unknown operation.
             let entries = resource.configs.compactMap { config in
                 ConfigAlteration.Operation(rawValue: config.configOperation).map {
@@ -35,87 +31,83 @@ enum BrokerConfigValidator {
             }
             return Change(resource: resource.resourceName, entries: entries, replacesAll: false)
         }
-        forward(changes, scope) { rejection in
-            var response = IncrementalAlterConfigsResponse()
-            response.responses = request.resources.map {
-                .init(
-                    errorCode: .invalidRequest,
-                    errorMessage: message(rejection, $0.resourceType, $0.resourceName),
-                    resourceType: $0.resourceType, resourceName: $0.resourceName)
-            }
-            scope.context.respond(response)
-        }
+        validate(changes, scope) { request.forward(after: $0, scope) }
     }
 
     static func forward(_ request: AlterConfigsRequest, _ scope: RequestScope) {
-        let changes = request.resources.filter { isBroker($0.resourceType) }.map { resource in
+        let changes = request.resources.filter { $0.resource.kind == .broker }.map { resource in
             Change(
                 resource: resource.resourceName,
                 entries: resource.configs.map { .init($0.name, .set, $0.value) }, replacesAll: true)
         }
-        forward(changes, scope) { rejection in
-            var response = AlterConfigsResponse()
-            response.responses = request.resources.map {
-                .init(
-                    errorCode: .invalidRequest,
-                    errorMessage: message(rejection, $0.resourceType, $0.resourceName),
-                    resourceType: $0.resourceType, resourceName: $0.resourceName)
-            }
-            scope.context.respond(response)
+        validate(changes, scope) { request.forward(after: $0, scope) }
+    }
+
+    /// The state of a validation after some changes of a request.
+    private struct Progress {
+        let stored: DynamicConfigs
+        /// The stored configs with the changes that were valid, and the names that these changes set or delete.
+        var configs: DynamicConfigs
+        var names: Set<String> = []
+        var rejections: LocalConfigResults = [:]
+
+        func rejecting(_ change: Change, _ reason: String) -> Progress {
+            var next = self
+            next.rejections[ConfigResource(.broker, change.resource)] = ControllerError(
+                .invalidRequest, reason)
+            return next
         }
     }
 
-    private static func isBroker(_ resourceType: Int8) -> Bool {
-        resourceType == ConfigResourceKind.broker.rawValue
-    }
-
-    private static func message(_ rejection: Rejection, _ type: Int8, _ name: Identifier) -> String
-    {
-        isBroker(type) && name == rejection.resource
-            ? rejection.reason
-            : "The resource was not changed, because the request has invalid broker configs."
-    }
-
-    private static func forward(
-        _ changes: [Change], _ scope: RequestScope, reject: @escaping (Rejection) -> Void
+    /// Calls `finish` on the scope's loop with the errors of the invalid changes.
+    private static func validate(
+        _ changes: [Change], _ scope: RequestScope, finish: @escaping (LocalConfigResults) -> Void
     ) {
         // Validation reads files that the request names, so only an authorized client may cause it.
         guard !changes.isEmpty, scope.access?.isAllowed(.alterConfigs) != false else {
-            return scope.forward()
+            return finish([:])
         }
         let context = scope.shard.context
         let ownName = Identifier(node: context.nodeID)
-        let isLocal = { (change: Change) in change.resource.isEmpty || change.resource == ownName }
-        for change in changes where !isLocal(change) && needsOwner(change) {
-            let reason =
-                "Broker \(ownName.text) cannot validate the configs of another broker. Send the "
-                + "request to that broker."
-            return reject((change.resource, reason))
+        let stored = DynamicConfigs(of: context.nodeID, in: context.image)
+        var progress = Progress(stored: stored, configs: stored)
+        let misdirected = ControllerError(
+            .invalidRequest,
+            "Broker \(ownName.text) cannot validate the configs of another broker. Send the "
+                + "request to that broker.")
+        for change in changes
+        where !change.resource.isEmpty && change.resource != ownName && needsOwner(change) {
+            progress.rejections[ConfigResource(.broker, change.resource)] = misdirected
         }
         // The controller rejects a repeated resource, and a resource with too many configs.
         let local = ["", ownName].compactMap { name in changes.first { $0.resource == name } }
             .filter { $0.entries.count <= 2 * Controller.configsPerResourceMax }
-        guard let last = local.last else { return scope.forward() }
-        let old = DynamicConfigs(of: context.nodeID, in: context.image)
-        var new = old
-        var names: Set<String> = []
-        for change in local {
-            if change.resource.isEmpty {
-                names.formUnion(apply(change, to: &new.clusterDefault))
-            } else {
-                names.formUnion(apply(change, to: &new.perBroker))
-            }
+        validate(local[...], after: progress, context, finish: finish)
+    }
+
+    /// Validates each of `changes` together with the earlier changes that were valid.
+    private static func validate(
+        _ changes: ArraySlice<Change>, after progress: Progress, _ context: ShardContext,
+        finish: @escaping (LocalConfigResults) -> Void
+    ) {
+        guard let change = changes.first else { return finish(progress.rejections) }
+        var changed = progress
+        if change.resource.isEmpty {
+            changed.names.formUnion(apply(change, to: &changed.configs.clusterDefault))
+        } else {
+            changed.names.formUnion(apply(change, to: &changed.configs.perBroker))
         }
+        let proceed: (String?) -> Void = { [changed] reason in
+            let next = reason.map { progress.rejecting(change, $0) } ?? changed
+            validate(changes.dropFirst(), after: next, context, finish: finish)
+        }
+        let (old, new) = (progress.stored, changed.configs)
         if let reason = cordonProblem(old: old, new: new, context.node.configuration) {
-            return reject((ownName, reason))
+            return proceed(reason)
         }
-        let resource = last.resource
-        let complete: (String?) -> Void = { reason in
-            if let reason { reject((resource, reason)) } else { scope.forward() }
-        }
-        let finish = LoopBound(complete, on: context.loop)
-        context.node.dynamicConfig.validate(changing: old, to: new, names: names) { reason in
-            finish.run { $0(reason) }
+        let bound = LoopBound(proceed, on: context.loop)
+        context.node.dynamicConfig.validate(changing: old, to: new, names: changed.names) {
+            reason in bound.run { $0(reason) }
         }
     }
 

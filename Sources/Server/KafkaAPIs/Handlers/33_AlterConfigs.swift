@@ -35,19 +35,11 @@ enum AlterConfigsHandler {
             var response = AlterConfigsResponse()
             switch outcome {
             case .success(let results):
-                response.responses = results.map { makeEntry($0.resource, $0.error) }
+                response.responses = results.map { .init($0.resource, $0.error) }
             case .failure(let error):
-                response.responses = resources.map { makeEntry($0.resource, error) }
+                response.responses = resources.map { .init($0.resource, error) }
             }
             completion(response)
         }
-    }
-
-    private static func makeEntry(
-        _ resource: ConfigResource, _ error: ControllerError?
-    ) -> AlterConfigsResponse.AlterConfigsResourceResponse {
-        AlterConfigsResponse.AlterConfigsResourceResponse(
-            errorCode: error?.code ?? .none, errorMessage: error?.message,
-            resourceType: resource.kind.rawValue, resourceName: resource.name)
     }
 }

@@ -1,21 +1,28 @@
+internal import Bytes
 internal import Controller
 internal import KRaftServer
 internal import Metadata
 internal import Model
 internal import RequestDispatch
 internal import RequestPipeline
+internal import ServerCore
 internal import WireMessages
 
 /// The handler for IncrementalAlterConfigs (v0 and v1), which changes individual configs of topics, brokers, groups and
 /// client metrics subscriptions (KIP-339). It runs on the active controller. Each node handles changes to its own log
 /// levels in `LoggerLevels`.
 enum IncrementalAlterConfigsHandler {
-    static func handler(_ scope: RequestScope)
-        -> ControllerAPIs.Handler<IncrementalAlterConfigsRequest>
-    {
-        let isForwarded = scope.context.isForwarded
-        return { request, _, driver, completion in
-            handle(request, isForwarded: isForwarded, driver, completion: completion)
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: IncrementalAlterConfigsRequest = try scope.request()
+        request.withRemainder(after: LoggerLevels.alter(request, scope), scope) { request, scope in
+            switch scope.context.listener.kind {
+            case .broker: BrokerConfigValidator.forward(request, scope)
+            case .controller:
+                let isForwarded = scope.context.isForwarded
+                scope.runOnController(request) { request, _, driver, completion in
+                    handle(request, isForwarded: isForwarded, driver, completion: completion)
+                }
+            }
         }
     }
 
@@ -40,7 +47,7 @@ enum IncrementalAlterConfigsHandler {
                 } else {
                     error = results?.next()?.error
                 }
-                response.responses.append(makeEntry(resource, error))
+                response.responses.append(.init(resource.resource, error))
             }
             completion(response)
         }
@@ -59,13 +66,5 @@ enum IncrementalAlterConfigsHandler {
         }
         let kind = ConfigResourceKind(rawValue: resource.resourceType)
         return ConfigAlteration(ConfigResource(kind, resource.resourceName), entries)
-    }
-
-    private static func makeEntry(
-        _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource, _ error: ControllerError?
-    ) -> IncrementalAlterConfigsResponse.AlterConfigsResourceResponse {
-        IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
-            errorCode: error?.code ?? .none, errorMessage: error?.message,
-            resourceType: resource.resourceType, resourceName: resource.resourceName)
     }
 }

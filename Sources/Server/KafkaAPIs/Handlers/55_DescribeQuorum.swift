@@ -106,11 +106,13 @@ enum DescribeQuorumHandler {
 }
 
 extension RequestScope {
-    /// Forwards the client's admin request unchanged to the active controller (KIP-590).
-    func forward() {
+    /// Forwards the client's admin request to the active controller (KIP-590).
+    ///
+    /// - Parameter frame: The header and the body to send instead of the client's request.
+    func forward(as frame: SharedBytes? = nil) {
         let context = context
         let software = connection?.identity.software
-        withControlPlane { $0.forwarder.forward(context, from: software) }
+        withControlPlane { $0.forwarder.forward(context, as: frame, from: software) }
     }
 
     /// Runs `body` on the metadata loop. Closes the connection if the shard has no control plane.

@@ -12,7 +12,7 @@ internal import Wire
 internal import WireMessages
 
 /// The APIs that the active controller serves, like Kafka's `ControllerApis`. A broker forwards the admin requests
-/// among them unchanged (KIP-590).
+/// among them (KIP-590).
 enum ControllerAPIs {
     static let entries: [APIEntry] =
         forwarded + [
@@ -40,9 +40,9 @@ enum ControllerAPIs {
         ),
         adminEntry(.createPartitions, 0...3, by: CreatePartitionsHandler.handler),
         adminEntry(.electLeaders, 0...2, ElectLeadersHandler.handle),
-        adminEntry(
-            .incrementalAlterConfigs, 0...1, by: IncrementalAlterConfigsHandler.handler,
-            localResponse: LoggerLevels.alter, forward: BrokerConfigValidator.forward),
+        APIEntry(.incrementalAlterConfigs, 0...1, on: [.broker, .controller]) {
+            (scope) throws(DecodeError) in try IncrementalAlterConfigsHandler.handle(scope)
+        },
         adminEntry(.alterPartitionReassignments, 0...1, AlterPartitionReassignmentsHandler.handle),
         adminEntry(.listPartitionReassignments, 0...0, ListPartitionReassignmentsHandler.handle),
         adminEntry(.createAcls, 1...3, CreateAclsHandler.handle),

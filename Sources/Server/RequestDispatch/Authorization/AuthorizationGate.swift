@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import RequestPipeline
 internal import ServerCore
-internal import Wire
+package import Wire
 
 /// The authorization step that runs before an API's handler if an authorizer is configured. This gate removes the
 /// unauthorized entries from the request, and appends their errors to the response.
@@ -157,6 +157,13 @@ extension RequestScope {
     /// NOT_CONTROLLER. Any other client is disconnected, which makes it retry.
     private func rejectDuringStartup() {
         if context.isForwarded { context.redirect() } else { context.closeConnection() }
+    }
+
+    /// Returns a scope for a part of the request. `complete` adds the results of the other parts to the response.
+    package func restricted<Request: RequestMessage>(
+        to part: Request, complete: @escaping @Sendable (inout Request.Response) -> Void
+    ) -> RequestScope {
+        restricted(to: part, ResponseFilter(modify: complete))
     }
 
     /// Returns a scope that holds the authorized part of the request and applies `filter` to the response.
