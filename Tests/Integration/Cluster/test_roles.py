@@ -13,6 +13,7 @@ import unittest
 from confluent_kafka.admin import AdminClient
 
 from support.clients.plain_records import consume, produce
+from support.clients.raw_client import until
 from support.cluster import ROOT, Cluster, Node, run
 
 
@@ -242,8 +243,11 @@ class Tools(unittest.TestCase):
         done = self.tool("features", "disable", "--feature", elr).stdout
         self.assertEqual(done, f"{elr} was disabled.\n")
         self.assertEqual(level(), "0")
-        done = self.tool("features", "upgrade", "--release-version", "4.3").stdout
+        upgrade = "features", "upgrade", "--release-version", "4.3"
+        until(lambda: self.tool(*upgrade, "--dry-run", check=False).returncode == 0, "all voters have reported")
+        done = self.tool(*upgrade).stdout
         self.assertIn(f"{elr} was upgraded to 1.\n", done)
+        self.assertIn("kraft.version was upgraded to 1.\n", done)
         self.assertEqual(level(), "1")
         failed = self.tool("features", "upgrade", "--feature", "metadata.version=99", check=False)
         self.assertEqual(failed.returncode, 1)

@@ -94,7 +94,9 @@ class Upgrade(unittest.TestCase):
         for offset, binary in enumerate((BINARY, PREVIOUS, BINARY), start=1):
             self.roll(binary, load, offset)
             self.assertEqual(self.level(), OLD_LEVEL)
-        self.tool("features", "upgrade", "--release-version", NEW_RELEASE)
+        upgrade = "features", "--bootstrap-server", self.cluster.bootstrap, "upgrade", "--release-version", NEW_RELEASE
+        self.wait_until("the report of every voter", lambda: run(*upgrade, "--dry-run", check=False).returncode == 0)
+        run(*upgrade)
         self.assertEqual(self.level(), NEW_LEVEL)
         # Topic creation and node restarts must work at the new metadata.version.
         self.tool("topics", "--create", "--topic", "after", "--partitions", "1")

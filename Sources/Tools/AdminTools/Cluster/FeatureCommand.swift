@@ -158,7 +158,9 @@ extension FeatureCommand {
             guard !arguments.has("metadata"), !arguments.has("feature") else {
                 throw .failed("Can not specify `release-version` with other feature flags.")
             }
-            return levelsForRelease(MetadataVersion(try FeatureLevels.release(arguments)), change)
+            // An upgrade omits the features that the release disables, and a downgrade sets them to level 0.
+            return FeatureLevels.defaults(at: try FeatureLevels.release(arguments))
+                .filter { change == .downgrade || $0.level > 0 }
         }
         var levels: [(name: String, level: Int16)] = []
         if let text = arguments.value("metadata") {
@@ -166,19 +168,6 @@ extension FeatureCommand {
         }
         for text in arguments.values("feature") { levels.append(try FeatureLevels.feature(text)) }
         return levels
-    }
-
-    /// Returns the feature levels of a release. An upgrade omits the features that the release disables, and a
-    /// downgrade sets them to level 0.
-    private static func levelsForRelease(
-        _ release: MetadataVersion, _ change: Change
-    ) -> [(name: String, level: Int16)] {
-        let levels = BootstrapRecords.levels(at: release)
-        guard change == .downgrade else { return levels }
-        let off = BootstrapRecords.levels.filter { feature in
-            !levels.contains { $0.name == feature.name }
-        }
-        return levels + off.map { (name: $0.name, level: 0) }
     }
 
     static func report(

@@ -30,7 +30,7 @@ package enum FeatureLevels {
         return (String(parts[0]), level)
     }
 
-    /// The features that `version-mapping` prints, in Kafka's order.
+    /// The features that a release sets, in Kafka's order.
     private static let mappedFeatures = [
         FeatureName.metadataVersion, FeatureName.kraftVersion, FeatureName.transactionVersion,
         FeatureName.groupVersion, FeatureName.eligibleLeaderReplicas, FeatureName.shareVersion,
@@ -40,14 +40,19 @@ package enum FeatureLevels {
     /// The `metadata.version` level (3.9-IV0) from which `kraft.version` defaults to 1.
     private static let dynamicQuorumRelease: Int16 = 21
 
-    package static func versionMapping(_ arguments: Arguments) throws(ToolFailure) -> [String] {
-        let release = try release(arguments)
-        let defaults =
+    /// Returns the default level of each feature in `release`. A feature that the release disables has the level 0.
+    package static func defaults(at release: Int16) -> [(name: String, level: Int16)] {
+        let enabled =
             BootstrapRecords.levels(at: MetadataVersion(release))
             + [(name: FeatureName.kraftVersion, level: release >= dynamicQuorumRelease ? 1 : 0)]
-        let levels = mappedFeatures.map { name in
-            (name: name, level: defaults.first { $0.name == name }?.level ?? 0)
+        return mappedFeatures.map { name in
+            (name: name, level: enabled.first { $0.name == name }?.level ?? 0)
         }
+    }
+
+    package static func versionMapping(_ arguments: Arguments) throws(ToolFailure) -> [String] {
+        let release = try release(arguments)
+        let levels = defaults(at: release)
         guard arguments.isJSON else {
             let text = arguments.value("release-version") ?? MetadataVersionName.text(release)
             return ["\(FeatureName.metadataVersion)=\(release) (\(text))"]

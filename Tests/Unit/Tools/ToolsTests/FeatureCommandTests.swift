@@ -58,6 +58,10 @@ struct FeaturesTests {
             .upgrade, arguments("upgrade", "--release-version", "4.3"))
         #expect(up.contains(FeatureUpdate("metadata.version", to: 30, .upgrade)))
         #expect(up.contains(FeatureUpdate(elr, to: 1, .upgrade)))
+        #expect(up.contains(FeatureUpdate("kraft.version", to: 1, .upgrade)))
+        let old = try FeatureCommand.updates(
+            .upgrade, arguments("upgrade", "--release-version", "3.8"))
+        #expect(old.map(\.feature) == ["metadata.version"])
         let down = try FeatureCommand.updates(
             .downgrade, arguments("downgrade", "--release-version", "4.0"))
         #expect(down.contains(FeatureUpdate("metadata.version", to: 25, .safeDowngrade)))
