@@ -352,6 +352,10 @@ package final class ControlPlane {
     }
 
     package func directoryFailed(_ id: DirectoryID) {
+        // A combined node keeps running, because the quorum may need its vote.
+        if !node.configuration.isController, storage.directories.allSatisfy(\.isOffline) {
+            return fail("All log directories have failed. Repair the disks, and restart the node.")
+        }
         lifecycle?.post { $0.directoryFailed(id) }
         registrationWritten(id)
     }

@@ -126,6 +126,22 @@ class Slowness(unittest.TestCase):
         self.wait_until(lambda: probe(node, "/live")[0] == 503, "/live reports the failure")
         self.assertIn("all log directories have failed", probe(node, "/ready")[1])
 
+    def test_a_broker_without_the_controller_role_exits_after_its_only_log_directory_has_failed(self):
+        self.prepare(2, replica_high_watermark_checkpoint_interval_ms=200)
+        controller, broker = self.nodes
+        voters = f"1@127.0.0.1:{self.cluster.controller_port(1)}"
+        controller.write_config(controller_quorum_voters=voters)
+        broker.write_config(
+            controller_quorum_voters=voters,
+            process_roles="broker",
+            listeners=f"PLAINTEXT://127.0.0.1:{self.cluster.port(2)}",
+            metadata_log_dir=os.path.join(broker.directory, "metadata"),
+        )
+        self.cluster.start()
+        os.rename(broker.properties["log.dirs"], os.path.join(broker.directory, "lost"))
+        self.assertEqual(broker.process.wait(60), 1)
+        self.assertIn("All log directories have failed", broker.tail())
+
     def test_controller_is_elected_while_every_sync_is_slow(self):
         self.prepare(3)
         self.cluster.start()
