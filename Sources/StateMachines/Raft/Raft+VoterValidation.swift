@@ -114,7 +114,8 @@ extension Raft {
                 .voterNotFound, "\(voter) is not among the voters \(voterNames)")
         }
         guard voters.voters.count > 1 else {
-            return voterChangeError(.invalidRequest, "\(voter) is the only voter")
+            // Kafka returns the same code as for a replica that is not a voter.
+            return voterChangeError(.voterNotFound, "\(voter) is the only voter")
         }
         return rejectionIfMajorityIsInactive(
             in: voters.removing(voter), since: now - checkQuorumTimeout)

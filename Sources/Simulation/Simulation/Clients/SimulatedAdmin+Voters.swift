@@ -33,9 +33,8 @@ extension SimulatedAdmin {
             "remove voter \(voter.voterID)", request, to: node.map { .node($0) } ?? .any,
             attemptsMax: attemptsMax
         ) { response in
-            // VOTER_NOT_FOUND: an earlier attempt succeeded. INVALID_REQUEST: the last voter cannot be removed.
-            response.errorCode == .voterNotFound || response.errorCode == .invalidRequest
-                ? .none : response.errorCode
+            // VOTER_NOT_FOUND: an earlier attempt succeeded, or the voter is the only voter.
+            response.errorCode == .voterNotFound ? .none : response.errorCode
         }
     }
 }
