@@ -97,9 +97,6 @@ extension Controller {
         var wanted = present
         var touched: Set<String> = []
         for entry in alteration.entries {
-            guard !entry.name.isEmpty else {
-                throw ControllerError(.invalidRequest, "A config key is empty.")
-            }
             guard touched.insert(entry.name).inserted else {
                 throw ControllerError(
                     .invalidRequest, "Error due to duplicate config keys: \(entry.name)")

@@ -30,22 +30,22 @@ extension Controller {
     /// The maximum length of a SCRAM salt in bytes. Clients generate salts of about 20 bytes.
     static let saltCountMax = 1024
 
-    /// Handles AlterUserScramCredentials. The changes for one user apply atomically. The response lists each user once,
-    /// sorted by name, with that user's first error if there was one.
+    /// Handles AlterUserScramCredentials. A request may change only one credential of each user. The response lists
+    /// each user once, sorted by name, with that user's first error if there was one.
     public mutating func alterScramCredentials(
         _ alterations: [ScramAlteration]
     ) -> ControllerResult<[(user: Identifier, error: ControllerError?)]> {
         var draft = draft
-        let named = DuplicateDetector(alterations.map(\.key))
+        var users: Set<Identifier> = []
         var errors: [Identifier: ControllerError] = [:]
         for alteration in alterations where errors[alteration.key.user] == nil {
             do throws(ControllerError) {
-                try check(alteration)
-                if named.isRepeated(alteration.key) {
+                guard users.insert(alteration.key.user).inserted else {
                     throw ControllerError(
                         .duplicateResource,
                         "A user credential cannot be altered twice in the same request")
                 }
+                try check(alteration)
             } catch {
                 errors[alteration.key.user] = error
             }
@@ -53,8 +53,7 @@ extension Controller {
         for alteration in alterations where errors[alteration.key.user] == nil {
             draft.append(alteration.record)
         }
-        let users = Set(alterations.map(\.key.user)).sorted()
-        return ControllerResult(draft.records, users.map { ($0, errors[$0]) })
+        return ControllerResult(draft.records, users.sorted().map { ($0, errors[$0]) })
     }
 
     private func check(_ alteration: ScramAlteration) throws(ControllerError) {

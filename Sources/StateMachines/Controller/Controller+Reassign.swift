@@ -39,14 +39,10 @@ extension Controller {
         admitReplicas: ([BrokerID]) throws(ControllerError) -> Void = { _ in }
     ) -> ControllerResult<[ReassignmentResult]> {
         var draft = draft
-        let named = DuplicateDetector(requests.map(\.partition))
         var results: [ReassignmentResult] = []
         for request in requests {
             var failure: ControllerError?
             do throws(ControllerError) {
-                guard !named.isRepeated(request.partition) else {
-                    throw ControllerError(.invalidRequest, "Each partition must appear once.")
-                }
                 guard draft.records.count < recordsMax else { throw Self.tooManyPartitions }
                 try apply(request, mayChangeFactor: mayChangeFactor, admitReplicas, in: &draft)
             } catch {

@@ -123,8 +123,10 @@ class OnACluster(unittest.TestCase):
             return self.tool("configs", "--alter", *words, check=check)
 
         both = "SCRAM-SHA-256=[iterations=8192,password=a,b],SCRAM-SHA-512=[password=secret]"
-        done = alter("--user", "ann", "--add-config", both)
-        self.assertEqual(done.stdout, "Completed updating config for user ann.\n")
+        self.assertIn("cannot be altered twice", alter("--user", "ann", "--add-config", both, check=False).stderr)
+        for credential in "SCRAM-SHA-256=[iterations=8192,password=a,b]", "SCRAM-SHA-512=[password=secret]":
+            done = alter("--user", "ann", "--add-config", credential)
+            self.assertEqual(done.stdout, "Completed updating config for user ann.\n")
         alter("--user", "ann", "--add-config", "producer_byte_rate=1000000")
         alter("--user", "ben", "--add-config", "SCRAM-SHA-256=[password=x]")
         ann = (

@@ -124,7 +124,7 @@ struct ReassignmentTests {
     }
 
     @Test
-    func `a reassignment with invalid replicas or an unknown or duplicate partition is rejected`()
+    func `a reassignment with invalid replicas or an unknown partition is rejected`()
         throws
     {
         var cluster = try cluster()
@@ -132,11 +132,18 @@ struct ReassignmentTests {
         #expect(reassign(&cluster, to: [1, 1]) == .invalidReplicaAssignment)
         #expect(reassign(&cluster, to: [1, 9]) == .invalidReplicaAssignment)
         #expect(reassign(&cluster, to: [1], partition: 7) == .unknownTopicOrPartition)
-        let twice = ReassignmentRequest(TopicPartition("t", 0), to: [4])
-        let results = cluster.applyResult(
-            cluster.controller.reassign([twice, twice], mayChangeFactor: true))
-        #expect(results.map { $0.error?.code } == [.invalidRequest, .invalidRequest])
         #expect(state(cluster) == "1,2,3 adding  removing  isr 1,2,3 leader 1")
+    }
+
+    @Test func `the last assignment applies if a request lists a partition twice`() throws {
+        var cluster = try cluster()
+        let requests = [[3, 2, 1], [2, 3, 1]].map { (replicas: [BrokerID]) in
+            ReassignmentRequest(TopicPartition("t", 0), to: replicas)
+        }
+        let results = cluster.applyResult(
+            cluster.controller.reassign(requests, mayChangeFactor: true))
+        #expect(results.map { $0.error?.code } == [nil, nil])
+        #expect(state(cluster).hasPrefix("2,3,1 adding  removing  isr "))
     }
 
     @Test func `a reassignment is listed while it is in progress`() throws {

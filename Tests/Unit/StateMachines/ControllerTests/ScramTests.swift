@@ -35,8 +35,8 @@ struct ScramTests {
     @Test func `SCRAM credentials can be set, replaced and removed`() {
         var cluster = ControllerFixture()
         #expect(
-            alter(&cluster, credential("ben"), credential("ann", 2), credential("ann", 1))
-                == ["ann: done", "ben: done"])
+            alter(&cluster, credential("ben"), credential("ann", 2)) == ["ann: done", "ben: done"])
+        #expect(alter(&cluster, credential("ann", 1)) == ["ann: done"])
         #expect(alter(&cluster, credential("ann", iterations: 8192)) == ["ann: done"])
         #expect(cluster.image.scramCredentials[key("ann")]?.iterations == 8192)
         #expect(alter(&cluster, .remove(key("ann")), .remove(key("ben"))).count == 2)
@@ -61,11 +61,11 @@ struct ScramTests {
         #expect(cluster.image.scramCredentials.isEmpty)
     }
 
-    @Test func `the SCRAM credential changes for one user apply atomically`() {
+    @Test func `a request with two SCRAM credential changes for a user applies neither`() {
         var cluster = ControllerFixture()
         #expect(
-            alter(&cluster, credential("ann"), credential("ann", 3), credential("ben"))
-                == ["ann: UNSUPPORTED_SASL_MECHANISM", "ben: done"])
+            alter(&cluster, credential("ann"), credential("ann", 2), credential("ben"))
+                == ["ann: DUPLICATE_RESOURCE", "ben: done"])
         #expect(
             alter(&cluster, .remove(key("ben")), credential("ben"), credential("cy"))
                 == ["ben: DUPLICATE_RESOURCE", "cy: done"])
