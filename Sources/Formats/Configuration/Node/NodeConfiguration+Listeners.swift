@@ -198,7 +198,8 @@ extension NodeConfiguration.NodeConfigurationParser {
     private mutating func advertise(
         _ address: ListenerAddress, _ protocols: [String: SecurityProtocol]
     ) {
-        guard address.host.isEmpty || !address.isWildcard else {
+        // Kafka rejects only the IPv4 wildcard. Clients on the same host can connect to an advertised [::].
+        guard address.host != "0.0.0.0" else {
             return reject(
                 "advertised.listeners",
                 allowed: "a routable host, not the wildcard address \(address.host)")

@@ -172,6 +172,11 @@ struct NodeConfigurationTests {
                 == ["CONTROLLER://kafka-1.brokers:19093", "OTHER://here:9094"])
     }
 
+    @Test func `the IPv6 wildcard is advertised if the configuration names it`() throws {
+        let node = try parse("advertised.listeners=PLAINTEXT://[::]:9092")
+        #expect(node.advertisedListeners.map(\.host) == ["::"])
+    }
+
     @Test func `an explicit controller address is advertised instead of the voter address`() throws
     {
         let bound = try parse("listeners=PLAINTEXT://:9092,CONTROLLER://fd00::7:9093")
