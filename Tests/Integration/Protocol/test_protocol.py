@@ -12,7 +12,7 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record.memory_records import MemoryRecordsBuilder
 
-from support.clients.raw_client import RawClient, sized
+from support.clients.raw_client import RawClient, batch, produce_fields, record, sized, until
 from support.clients.request_specs import RequestSpec
 from support.cluster import Cluster, run
 
@@ -20,7 +20,9 @@ NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNSUPPORTED = 0, 1, 3, 6, 
 INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH = 42, 70, 71, 74, 75
 INVALID_TOPIC, OUT_OF_ORDER_SEQUENCE, LOG_DIR_NOT_FOUND = 17, 45, 57
 INVALID_UPDATE_VERSION, NOT_ENOUGH_REPLICAS, NO_REASSIGNMENT = 95, 19, 85
-UNACCEPTABLE_CREDENTIAL = 93
+UNACCEPTABLE_CREDENTIAL, INVALID_CONFIG, UNKNOWN_TOPIC_ID = 93, 40, 100
+TRANSACTIONAL_ID_AUTHORIZATION_FAILED = 53
+TOPIC, BROKER, LOGGER = 2, 4, 8
 NO_TOPIC = uuid.UUID(int=0)
 
 
@@ -684,6 +686,124 @@ class Protocol(unittest.TestCase):
             resources = [{"ResourceType": 8, "ResourceName": "1", "Configs": configs}]
             (result,) = self.connect(1).call("IncrementalAlterConfigs", 1, Resources=resources)["Responses"]
             self.assertEqual(result["ErrorCode"], INVALID_REQUEST, name)
+
+    def alter_configs(self, *changes, api="IncrementalAlterConfigs", address=None):
+        """Sets one config of each resource, and returns the type and the error code of each result."""
+        resources = [
+            {"ResourceType": kind, "ResourceName": name, "Configs": [{"Name": key, "Value": value}]}
+            for kind, name, key, value in changes
+        ]
+        with RawClient(address or self.cluster.port(1)) as connection:
+            results = connection.call(api, 1, Resources=resources)["Responses"]
+        return [(result["ResourceType"], result["ErrorCode"]) for result in results]
+
+    def described_config(self, kind, name, key):
+        resources = [{"ResourceType": kind, "ResourceName": name, "ConfigurationKeys": [key]}]
+        (result,) = self.connect(1).call("DescribeConfigs", 4, Resources=resources)["Results"]
+        return next((config["Value"] for config in result["Configs"] if config["Name"] == key), None)
+
+    def test_an_invalid_broker_config_does_not_fail_the_other_resources(self):
+        topic = self.topic()
+        for api, value in ("AlterConfigs", "1001"), ("IncrementalAlterConfigs", "1002"):
+            changes = (
+                (BROKER, "2", "num.io.threads", "8"),
+                (TOPIC, topic, "retention.ms", value),
+                (BROKER, "", "num.io.threads", "17"),
+                (BROKER, "1", "log.cleaner.backoff.ms", value),
+            )
+            self.assertEqual(
+                self.alter_configs(*changes, api=api),
+                [(BROKER, INVALID_REQUEST), (TOPIC, NONE), (BROKER, INVALID_REQUEST), (BROKER, NONE)],
+            )
+            self.eventually(lambda: self.described_config(TOPIC, topic, "retention.ms") == value)
+            self.eventually(lambda: self.described_config(BROKER, "1", "log.cleaner.backoff.ms") == value)
+            self.assertIsNone(self.described_config(BROKER, "", "num.io.threads"))
+
+    def test_one_request_changes_a_log_level_and_a_topic(self):
+        topic = self.topic()
+        active = self.cluster.controller()
+        for node, port, value in (1, self.cluster.port(1), "1001"), (active, self.cluster.controller_port(active), "2"):
+            changes = (
+                (LOGGER, str(node), "root", "INFO"),
+                (TOPIC, topic, "retention.ms", value),
+                (BROKER, "", "log.roll.ms", "-1"),
+            )
+            self.assertEqual(
+                self.alter_configs(*changes, address=port), [(LOGGER, NONE), (TOPIC, NONE), (BROKER, INVALID_REQUEST)]
+            )
+            self.eventually(lambda: self.described_config(TOPIC, topic, "retention.ms") == value)
+
+    def test_a_log_level_must_be_one_of_kafkas_names_in_upper_case(self):
+        for level in "OFF", "info":
+            self.assertEqual(self.alter_configs((LOGGER, "1", "root", level)), [(LOGGER, INVALID_CONFIG)])
+
+    def test_an_empty_config_key_is_an_unknown_key(self):
+        changes = (TOPIC, self.topic(), "", "1"), (BROKER, "1", "", "1")
+        self.assertEqual(self.alter_configs(*changes), [(TOPIC, INVALID_CONFIG), (BROKER, NONE)])
+
+    def test_fetch_response_repeats_a_topic_to_keep_the_order_of_the_request(self):
+        topic = self.topic(3)
+        wanted = [(topic, [2]), ("missing", [0]), (topic, [0, 1])]
+        topics = [{"Topic": name, "Partitions": [{"Partition": each} for each in numbers]} for name, numbers in wanted]
+        entries = self.connect(1).call("Fetch", 12, Topics=topics)["Responses"]
+        found = [(entry["Topic"], [each["PartitionIndex"] for each in entry["Partitions"]]) for entry in entries]
+        self.assertEqual(found, wanted)
+
+    def test_offset_fetch_lists_a_topic_with_an_error_last(self):
+        connection = self.connect(1)
+        (topic,) = connection.call("Metadata", 12, Topics=[{"Name": self.topic()}])["Topics"]
+        topics = [{"TopicId": each, "PartitionIndexes": [0]} for each in (b"u" * 16, topic["TopicId"])]
+
+        def error_codes():
+            connection.call("FindCoordinator", 0, Key="order")
+            for node in self.cluster.nodes:
+                with RawClient(self.cluster.port(node)) as other:
+                    (group,) = other.call("OffsetFetch", 10, Groups=[{"GroupId": "order", "Topics": topics}])["Groups"]
+                if group["ErrorCode"] == NONE:
+                    return [entry["Partitions"][0]["ErrorCode"] for entry in group["Topics"]]
+
+        self.assertEqual(until(error_codes, "the coordinator responds"), [NONE, UNKNOWN_TOPIC_ID])
+
+    def test_a_marker_for_a_partition_of_another_broker_fails_as_an_unknown_partition(self):
+        self.cluster.create_topic("one-replica", 1, 1)
+        connection = self.connect(self.cluster.leader("one-replica", 0) % 3 + 1)
+        self.eventually(lambda: self.is_led("one-replica", 1, connection))
+        markers = [{"ProducerId": 7, "Topics": [{"Name": "one-replica", "PartitionIndexes": [0]}]}]
+        (marker,) = connection.call("WriteTxnMarkers", 1, Markers=markers)["Markers"]
+        self.assertEqual(marker["Topics"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC)
+
+    def test_a_transactional_batch_without_a_transactional_id_fails_all_partitions(self):
+        transactional = batch(record(b"v"), 1, attributes=0x10, producer=7, sequence=0)
+        fields = produce_fields(self.topic(2), [(0, batch(record(b"v"), 1)), (1, transactional)])
+        (topic,) = self.connect(1).call("Produce", 9, **fields)["Responses"]
+        codes = [each["ErrorCode"] for each in topic["PartitionResponses"]]
+        self.assertEqual(codes, [TRANSACTIONAL_ID_AUTHORIZATION_FAILED] * 2)
+
+    def test_the_error_message_of_a_success_is_null_or_empty_as_in_kafka(self):
+        call = self.connect(1).call
+        for api in "AlterPartitionReassignments", "ListPartitionReassignments":
+            self.assertIsNone(call(api, 0, TimeoutMs=30_000, Topics=[])["ErrorMessage"], api)
+        updated = call("UpdateFeatures", 1, FeatureUpdates=[{"Feature": "group.version", "MaxVersionLevel": 1}])
+        self.assertEqual((updated["ErrorMessage"], updated["Results"][0]["ErrorMessage"]), (None, "NONE"))
+        (described,) = call("DescribeConfigs", 4, Resources=[{"ResourceType": BROKER, "ResourceName": "1"}])["Results"]
+        self.assertEqual(described["ErrorMessage"], "")
+        until(lambda: call("FindCoordinator", 3, Key="g")["ErrorMessage"] == "NONE", "version 3 succeeds")
+        self.assertEqual(call("FindCoordinator", 4, CoordinatorKeys=["g"])["Coordinators"][0]["ErrorMessage"], "")
+
+    def test_a_batch_above_ten_seconds_of_the_fetch_quota_is_delivered_with_a_throttle_time(self):
+        topic = self.topic()
+        self.write(topic, 1, size=20_000)
+        limit = "--alter", "--client", "limited", "--add-config", "consumer_byte_rate=1000"
+        run("configs", "--bootstrap-server", self.cluster.bootstrap, *limit)
+        topics = [{"Topic": topic, "Partitions": [{"Partition": 0, "PartitionMaxBytes": 1 << 20}]}]
+
+        def throttled_fetch():
+            with RawClient(self.cluster.port(self.cluster.leader(topic, 0)), client_id="limited") as connection:
+                response = connection.call("Fetch", 12, Topics=topics)
+            return response["ThrottleTimeMs"] > 0 and response["Responses"]
+
+        (entry,) = until(throttled_fetch, "the quota applies")
+        self.assertGreater(len(entry["Partitions"][0]["Records"]), 20_000)
 
     def test_list_config_resources_filters_by_resource_type(self):
         topic = self.topic()

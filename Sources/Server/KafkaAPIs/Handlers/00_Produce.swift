@@ -103,6 +103,7 @@ private struct FlattenedProduceRequest {
     ) {
         self.request = request
         parts.reserveCapacity(request.topicData.reduce(0) { $0 + $1.partitionData.count })
+        var hasTransactionalBatch = false
         for topic in request.topicData {
             let id = version >= 13 ? TopicID(topic.topicID) : shard.topicID(named: topic.name)
             let name = version >= 13 ? shard.image.topic(TopicID(topic.topicID))?.name : topic.name
@@ -112,6 +113,7 @@ private struct FlattenedProduceRequest {
                 count += 1
                 let records = partition.records ?? .empty
                 let header = RecordBatchHeader.idempotentHeader(records)
+                if header?.isTransactional == true { hasTransactionalBatch = true }
                 guard let id, let name else {
                     let error =
                         version >= 13 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition
@@ -130,11 +132,7 @@ private struct FlattenedProduceRequest {
                 }
                 var part = PartitionProduceRequest(
                     index: position, key: PartitionKey(id, partition.index), records: records)
-                if let header, header.isTransactional {
-                    guard let id = request.transactionalID, !id.isEmpty else {
-                        rejected.append((position, .failure(.transactionalIdAuthorizationFailed)))
-                        continue
-                    }
+                if let header, header.isTransactional, let id = request.transactionalID {
                     part.verification = TransactionVerificationRequest(
                         transactionalID: id,
                         producer: TransactionalProducerIdentity(
@@ -143,6 +141,10 @@ private struct FlattenedProduceRequest {
                 }
                 parts.append(part)
             }
+        }
+        if hasTransactionalBatch, request.transactionalID == nil {
+            (parts, unknownTopicBatches) = ([], [])
+            rejected = (0..<count).map { ($0, .failure(.transactionalIdAuthorizationFailed)) }
         }
     }
 

@@ -241,15 +241,14 @@ extension RequestAuthorizer {
     }
 }
 
-/// The partition results of a fetch, grouped by topic in order of first appearance.
+/// The partition results of a fetch, in the order in which they were read. As in Kafka, only adjacent partitions of a
+/// topic share an entry, so a topic can have several entries.
 private struct FetchResultsByTopic {
     private(set) var list: [FetchResponseEncoder.Topic] = []
-    private var positions = KeyIndexer<TopicReference>()
 
     mutating func add(_ result: FetchPartitionResult, of key: FetchKey) {
-        let position = positions.position(of: key.topic)
-        if position < list.count {
-            list[position].partitions.append((key.partition, result))
+        if let last = list.indices.last, list[last].reference == key.topic {
+            list[last].partitions.append((key.partition, result))
         } else {
             list.append(.init(reference: key.topic, partitions: [(key.partition, result)]))
         }

@@ -178,7 +178,9 @@ extension GroupCoordinator {
             result.topics = allOffsets(request)
             return result
         }
-        result.topics = topics.map { topic in
+        // As in Kafka, the unknown and the unauthorized topics come last.
+        let ordered = topics.filter { $0.error == .none } + topics.filter { $0.error != .none }
+        result.topics = ordered.map { topic in
             GroupOffsetFetchResult.Topic(
                 name: topic.name, id: topic.id,
                 partitions: topic.partitions.map { index in

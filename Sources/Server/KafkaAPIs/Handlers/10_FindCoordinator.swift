@@ -116,6 +116,8 @@ enum FindCoordinatorHandler {
                 + "coordinator."
             return found
         }
+        // Kafka sends these texts with a success.
+        found.errorMessage = context.version < 4 ? ErrorCode.none.name : ""
         found.nodeID = leader.rawValue
         found.host = endpoint.host
         found.port = Int32(endpoint.port)

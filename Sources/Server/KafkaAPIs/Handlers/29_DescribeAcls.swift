@@ -45,7 +45,7 @@ enum DescribeAclsHandler {
                     permissionType: rule.permission.rawValue))
         }
         let sorted = resources.sorted { $0.key < $1.key }.map(\.value)
-        return .init(errorMessage: nil, resources: sorted)
+        return .init(resources: sorted)
     }
 }
 

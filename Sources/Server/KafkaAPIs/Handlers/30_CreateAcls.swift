@@ -15,7 +15,7 @@ enum CreateAclsHandler {
             completion(
                 .init(
                     results: errors.map {
-                        .init(errorCode: $0?.code ?? .none, errorMessage: $0?.message)
+                        $0.map { .init(errorCode: $0.code, errorMessage: $0.message) } ?? .init()
                     }))
         }
         guard driver.hasAuthorizer else {

@@ -85,18 +85,19 @@ enum DescribeConfigsHandler {
         _ request: DescribeConfigsRequest, _ view: NodeConfigView, _ cache: inout ConfigCache
     ) -> DescribeConfigsResponse.DescribeConfigsResult {
         var result = DescribeConfigsResponse.DescribeConfigsResult(
-            errorMessage: nil, resourceType: resource.resourceType,
-            resourceName: resource.resourceName)
+            resourceType: resource.resourceType, resourceName: resource.resourceName)
         let entries: () -> [DescribedConfigEntry]
         let kind = ConfigResourceKind(rawValue: resource.resourceType)
         switch kind {
         case .topic:
             guard TopicNameValidator.validationError(in: resource.resourceName) == nil else {
                 result.errorCode = .invalidTopicException
+                result.errorMessage = "The topic name is invalid."
                 return result
             }
             guard let id = view.image.topicID(named: resource.resourceName) else {
                 result.errorCode = .unknownTopicOrPartition
+                result.errorMessage = nil
                 return result
             }
             result.unknownTaggedFields = mirrorFields(of: id, request, view.image)

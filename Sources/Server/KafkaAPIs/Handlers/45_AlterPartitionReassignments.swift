@@ -29,7 +29,7 @@ enum AlterPartitionReassignmentsHandler {
                 })
         } completion: { outcome in
             var response = AlterPartitionReassignmentsResponse(
-                allowReplicationFactorChange: mayChangeFactor)
+                allowReplicationFactorChange: mayChangeFactor, errorMessage: nil)
             switch outcome {
             case .success(let results): response.responses = topicResponses(results, in: request)
             case .failure(let error):

@@ -18,7 +18,7 @@ enum ListPartitionReassignmentsHandler {
             ControllerResult(
                 [], controller.image.reassignments(of: requested).map(ReassignmentEntry.init))
         } completion: { outcome in
-            var response = ListPartitionReassignmentsResponse()
+            var response = ListPartitionReassignmentsResponse(errorMessage: nil)
             switch outcome {
             case .success(let reassignments): response.topics = topics(reassignments)
             case .failure(let error):

@@ -46,7 +46,7 @@ enum UpdateFeaturesHandler {
     private static func response(
         _ rejection: ControllerError?, to request: UpdateFeaturesRequest, _ version: Int16
     ) -> UpdateFeaturesResponse {
-        var response = UpdateFeaturesResponse()
+        var response = UpdateFeaturesResponse(errorMessage: nil)
         if let rejection {
             response.errorCode = rejection.code
             let reason = rejection.message ?? rejection.code.name
@@ -56,7 +56,8 @@ enum UpdateFeaturesHandler {
         }
         guard version < 2 else { return response }
         response.results = request.featureUpdates.map {
-            UpdateFeaturesResponse.UpdatableFeatureResult(feature: $0.feature)
+            UpdateFeaturesResponse.UpdatableFeatureResult(
+                feature: $0.feature, errorMessage: ErrorCode.none.name)
         }
         return response
     }

@@ -26,7 +26,7 @@ package final class RecordAppender {
         for part in batch.parts {
             guard let partition = replicaManager.partitions[part.key] else {
                 outcomes.append(
-                    (part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
+                    (part.index, rejectionOutcome(missingPartitionOutcome(part), to: part)))
                 continue
             }
             if enqueueIfMustWait(part, of: batch) { continue }
@@ -159,7 +159,11 @@ package final class RecordAppender {
         }
     }
 
-    private func missingPartitionOutcome(_ key: PartitionKey) -> ProducePartitionResult {
+    private func missingPartitionOutcome(_ part: PartitionProduceRequest) -> ProducePartitionResult
+    {
+        // For a transaction marker, Kafka does not distinguish why the broker has no online replica.
+        guard part.end == nil else { return .failure(.unknownTopicOrPartition) }
+        let key = part.key
         let result = replicaManager.missingPartitionResult(of: key)
         if let topic = context.image.topic(key.topicID) {
             context.metrics.produceFailed(topic: topic.name)

@@ -17,9 +17,7 @@ PROSE_FIELDS = {"ErrorMessage", "AcknowledgeErrorMessage", "BatchIndexErrorMessa
 # The rows for differences that observations do not contain: prose, the order of sets, and partial batches.
 UNOBSERVED_ROWS = (
     "The text of error messages",
-    "The partitions in a Fetch response",
     "The order of the groups in ListGroups, and of the members in a group's description",
-    "The order of the topics in an OffsetFetch response",
     "The records of a partition in a Fetch response",
 )
 
