@@ -48,7 +48,8 @@ ENV PATH=/opt/kafka/bin:$PATH
 USER appuser
 WORKDIR /opt/kafka
 EXPOSE 8081 8083 9092 9644
-VOLUME ["/etc/kafka/secrets", "/mnt/shared/config", "/var/lib/kafka/data"]
+# Compose passes an anonymous volume to the next container only if the new image declares it. /kafka/data is Debezium's.
+VOLUME ["/etc/kafka/secrets", "/kafka/data", "/mnt/shared/config", "/var/lib/kafka/data"]
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=2s --timeout=3s --start-period=60s --retries=5 \
     CMD ["/opt/kafka/bin/healthcheck"]

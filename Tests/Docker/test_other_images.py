@@ -83,6 +83,97 @@ class Bitnami(ComposeTest):
         self.assertIn("PartitionCount: 7", self.execute("kafka", f"{topics} --create && {topics} --describe").stdout)
 
 
+class Volumes(ComposeTest):
+    TOPICS = "kafka-topics.sh --bootstrap-server localhost:9092"
+
+    def as_root(self, script):
+        return self.compose("run", "--rm", "-T", "--user", "0", "previous", "bash", "-ec", script).stdout
+
+    def write_volume_as(self, owner):
+        self.up("owned-volume.yaml", "previous", OWNER=owner)
+        self.wait_until("healthy", "previous")
+        self.execute("previous", f"{self.TOPICS} --create --topic kept")
+        self.compose("stop", "previous")
+
+    def test_a_node_keeps_the_owner_of_a_volume_that_uid_1001_has_written(self):
+        self.write_volume_as("1001")
+        self.compose("up", "-d", "kafka")
+        self.wait_until("healthy", "kafka")
+        self.assertIn("kept", self.execute("kafka", f"{self.TOPICS} --create --topic new; {self.TOPICS} --list").stdout)
+        self.compose("stop", "kafka")
+        self.assertEqual(self.states("kafka"), ["exited 0"])
+        self.assertEqual(self.as_root("find /bitnami/kafka/data ! -uid 1001"), "")
+
+    def assert_volume_is_rejected_unchanged(self, service, owner):
+        self.write_volume_as(owner)
+        digest = "tar --sort=name --create --directory /bitnami kafka | sha256sum"
+        before = self.as_root(digest)
+        self.compose("up", "-d", service)
+        self.wait_until("exited 1", service)
+        self.assertIn(f'Add `user: "{owner}"`', self.logs(service))
+        self.assertEqual(self.as_root(digest), before)
+
+    def test_a_volume_of_another_user_stays_unchanged_and_the_error_names_that_user(self):
+        self.assert_volume_is_rejected_unchanged("kafka", "1234")
+
+    def test_a_container_without_new_privileges_is_told_to_run_as_uid_1001(self):
+        self.assert_volume_is_rejected_unchanged("restricted", "1001")
+
+    def test_another_container_can_make_the_volume_of_a_killed_node_ready_for_kafka(self):
+        self.write_volume_as("1001")
+        self.compose("up", "-d", "kafka")
+        self.wait_until("healthy", "kafka")
+        self.compose("kill", "kafka")
+        guards = "find /bitnami/kafka/data -name 'RUN_martlet_*'"
+        self.assertNotEqual(self.as_root(guards), "")
+        run(
+            *("docker", "run", "--rm", "--volumes-from", *self.containers("kafka"), "--user", "1001"),
+            *("-e", "KAFKA_NODE_ID=0", "-e", "KAFKA_LOG_DIRS=/bitnami/kafka/data", IMAGE, "bash", "-c"),
+            "martlet container-start --configure /tmp/node && martlet storage replay-journal -c /tmp/node",
+        )
+        self.assertEqual(self.as_root(guards), "")
+
+    def test_a_new_container_finds_the_data_in_debeziums_anonymous_volume(self):
+        self.up("anonymous-volume.yaml", LOG_DIRS="/kafka/data/4")
+        self.wait_until("healthy", "kafka")
+        self.execute("kafka", f"{self.TOPICS} --create --topic kept")
+        self.environment["LOG_DIRS"] = ""
+        self.compose("up", "-d")
+        self.wait_until("healthy", "kafka")
+        self.assertIn("kept", self.execute("kafka", f"{self.TOPICS} --list").stdout)
+
+
+class StartCommands(ComposeTest):
+    def start(self, service):
+        self.up("start-commands.yaml", service)
+        self.wait_until("healthy", service)
+
+    def test_kafkas_scripts_start_a_node_from_the_images_default_file(self):
+        self.start("distribution")
+        topics = "bin/kafka-topics.sh --bootstrap-server localhost:9092 --topic t"
+        self.assertIn(
+            "PartitionCount: 5", self.execute("distribution", f"{topics} --create; {topics} --describe").stdout
+        )
+
+    def test_a_script_that_formats_with_a_random_cluster_id_can_restart_its_node(self):
+        self.start("random-id")
+        self.compose("restart", "random-id")
+        self.wait_until("healthy", "random-id")
+
+    def test_scram_users_can_be_added_through_zookeeper_only_before_the_broker_starts(self):
+        self.start("scram")
+        users = self.execute("scram", "kafka-configs --bootstrap-server localhost:9092 --describe --entity-type users")
+        self.assertRegex(users.stdout, "alice.*SCRAM-SHA-256=iterations=8192.*SCRAM-SHA-512")
+        late = "--alter --entity-type users --entity-name bob --add-config 'SCRAM-SHA-256=[password=x]'"
+        rejected = self.execute("scram", f"kafka-configs --zookeeper localhost:2181 {late}", check=False)
+        self.assertIn("--bootstrap-server", rejected.stderr)
+        self.assertNotEqual(rejected.returncode, 0)
+
+    def test_a_node_with_a_read_only_root_passes_the_liveness_probe_of_bitnamis_chart(self):
+        self.start("read-only")
+        self.assertIn("1", self.compose("exec", "-T", "read-only", "pgrep", "-f", "kafka").stdout.split())
+
+
 class OtherPrograms(ComposeTest):
     def test_a_container_with_the_variables_of_another_program_exits_and_names_the_program(self):
         self.up("other-programs.yaml")

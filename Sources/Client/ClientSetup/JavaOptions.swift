@@ -21,19 +21,49 @@ public enum JavaOptions {
     /// Returns the node's properties, with missing JAAS configurations filled in from the file that
     /// `-Djava.security.auth.login.config` specifies.
     ///
-    /// - Throws: `ConfigError` if the file cannot be read or parsed.
+    /// - Throws: `ConfigError` if the file cannot be read or parsed. As in Kafka, the file may be missing if no listener
+    ///   needs it.
     public static func applyJAASFile(_ properties: Properties) throws(ConfigError) -> Properties {
+        if let value = property(loginFile), !LinuxFileSystem().exists(path(in: value)),
+            !needsJAASFile(properties)
+        {
+            return properties
+        }
         var filled = properties
         if let file = try jaasFile() { filled.applyJAASConfig(from: file) }
         return filled
     }
 
+    /// Returns true if a SASL listener has a mechanism without its own `sasl.jaas.config`.
+    private static func needsJAASFile(_ properties: Properties) -> Bool {
+        func list(_ key: String) -> [String] {
+            SettingKind.entries(properties[key]?.lowercased() ?? "")
+        }
+        let protocols = list("listener.security.protocol.map").map {
+            $0.filter { !$0.isWhitespace }.split(separator: ":").map { String($0) }
+        }
+        let names = list("listeners").map { String($0.prefix { $0 != ":" }) }
+        return (names + list("controller.listener.names")).contains { name in
+            let securityProtocol = protocols.first { $0.first == name }?.last ?? name
+            guard securityProtocol.hasPrefix("sasl_") else { return false }
+            let prefix = "listener.name.\(name)"
+            let lists = [
+                list("\(prefix).sasl.enabled.mechanisms"), list("sasl.enabled.mechanisms"),
+            ]
+            let mechanisms = lists.first { !$0.isEmpty } ?? ["gssapi"]
+            return mechanisms.contains { properties["\(prefix).\($0).sasl.jaas.config"] == nil }
+        }
+    }
+
+    private static func path(in value: String) -> String {
+        value.hasPrefix("file:") ? String(value.dropFirst("file:".count)) : value
+    }
+
     /// Reads the file that `-Djava.security.auth.login.config` specifies. Returns nil if the option is absent.
     public static func jaasFile() throws(ConfigError) -> JAASConfigFile? {
         guard let value = property(loginFile) else { return nil }
-        let path = value.hasPrefix("file:") ? String(value.dropFirst("file:".count)) : value
         do {
-            return try JAASConfigFile(parsing: try LinuxFileSystem().text(of: path))
+            return try JAASConfigFile(parsing: try LinuxFileSystem().text(of: path(in: value)))
         } catch {
             let reason = (error as? FileError)?.reason ?? "\(error)"
             throw ConfigError(

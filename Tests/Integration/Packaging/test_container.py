@@ -18,10 +18,11 @@ import urllib.error
 import urllib.request
 
 from support.clients.raw_client import frame
-from support.cluster import BINARY, PORT_BASE, decode_binary, decode_binary_at, run
+from support.cluster import BINARY, PORT_BASE, ROOT, decode_binary, decode_binary_at, run
 from support.connect.databases import eventually
 
 PORT = PORT_BASE + 60
+SCRIPTS = os.path.join(ROOT, "docker", "scripts")
 
 
 class ZooKeeperHandler(socketserver.StreamRequestHandler):
@@ -233,6 +234,16 @@ class Container(unittest.TestCase):
             anonymous.sendall(frame("Metadata", 1, client_id=None, Topics=None))
             self.assertEqual(anonymous.recv(4), b"")
 
+    def test_a_missing_jaas_file_is_an_error_only_if_a_listener_needs_it(self):
+        environment = self.environment(
+            KAFKA_OPTS=f"-Djava.security.auth.login.config={self.directory}/missing",
+            KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENT:SASL_PLAINTEXT",
+            KAFKA_SASL_ENABLED_MECHANISMS="PLAIN",
+        )
+        environment["KAFKA_LISTENERS"] += f",CLIENT://127.0.0.1:{PORT + 3}"
+        self.assertIn("a readable JAAS configuration file", self.rejection(environment))
+        self.start({**environment, "KAFKA_CLIENT_USERS": "alice", "KAFKA_CLIENT_PASSWORDS": "secret"})
+
     def test_startup_topics_are_created_although_the_advertised_address_is_unreachable(self):
         process = self.start(
             self.environment(
@@ -307,6 +318,28 @@ class Container(unittest.TestCase):
             "KSQL_BOOTSTRAP_SERVERS configures ksqlDB", self.rejection({"KSQL_BOOTSTRAP_SERVERS": "kafka:9092"})
         )
         self.assertFalse(os.path.exists(self.config))
+
+    def test_node_starts_although_the_configuration_directory_cannot_be_written(self):
+        # A directory below a regular file cannot be created, even by root.
+        open(self.config, "w").close()
+        self.config = os.path.join(self.config, "config")
+        self.stop(self.start(self.environment(TMPDIR=self.directory)))
+        self.assertTrue(os.path.exists(os.path.join(self.directory, "martlet-server.properties")))
+
+    def test_the_command_line_of_a_node_has_the_path_that_liveness_probes_search(self):
+        with open(f"/proc/{self.start(self.environment()).pid}/cmdline") as file:
+            self.assertEqual(file.read().split("\0")[:2], [os.path.realpath(BINARY), "server-start"])
+
+    def test_the_images_default_file_is_replaced_unless_a_script_has_appended_settings(self):
+        os.mkdir(self.config)
+        path = shutil.copy(os.path.join(SCRIPTS, "server.properties"), self.config)
+        with open(path, "a") as file:
+            file.write("num.partitions=many\n")
+        self.assertIn("many for configuration num.partitions", self.rejection(self.environment(TMPDIR=self.directory)))
+        shutil.copy(os.path.join(SCRIPTS, "server.properties"), self.config)
+        self.start(self.environment())
+        with open(path) as file:
+            self.assertIn("controller.quorum.voters=1@127.0.0.1", file.read())
 
     def test_config_file_mounted_over_the_generated_one_is_used_and_not_overwritten(self):
         os.mkdir(self.config)

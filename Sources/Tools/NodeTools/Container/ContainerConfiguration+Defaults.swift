@@ -10,7 +10,9 @@ extension ContainerConfiguration {
         setDefault("process.roles", "broker,controller")
         setDefault("controller.listener.names", "CONTROLLER")
         if properties["broker.id"] == nil { setDefault("node.id", "1") }
-        if properties["log.dir"] == nil { setDefault("log.dirs", host.dataDirectory) }
+        if properties["log.dir"] == nil {
+            setDefault("log.dirs", host.dataDirectory(nodeID: nodeID))
+        }
         setDefault("http.listener", "0.0.0.0:9644")
         let hasExplicitListeners = properties["listeners"] != nil
         if !hasExplicitListeners, isBroker {
@@ -123,8 +125,7 @@ extension ContainerConfiguration {
             host: isWildcard ? "localhost" : listener?.host ?? "", port: listener?.port ?? 9093)
         if environment.quorumFlags.isEmpty {
             if isBroker { try rejectReplication() }
-            let node = properties["node.id"] ?? properties["broker.id"] ?? "1"
-            properties["controller.quorum.voters"] = "\(node)@\(address)"
+            properties["controller.quorum.voters"] = "\(nodeID)@\(address)"
         } else {
             properties["controller.quorum.bootstrap.servers"] = "\(address)"
         }

@@ -64,7 +64,14 @@ extension ContainerConfiguration {
         notices.append(
             "zookeeper.connect is set, but Martlet does not keep metadata in ZooKeeper. This "
                 + "broker runs as a single-node cluster with its own controller.")
+        guard host.exists(Self.scramCredentialsFile) else { return }
+        let lines = try host.read(Self.scramCredentialsFile).split(separator: "\n")
+        scramCredentials += lines.map(String.init)
     }
+
+    /// The file in which the image's `kafka-configs.sh --zookeeper` stores SCRAM credentials before the broker starts.
+    /// Each line is a value of `--add-scram`.
+    private static let scramCredentialsFile = "/opt/kafka/config/scram-credentials"
 
     private static let zooKeeperAuthorizers = [
         "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",

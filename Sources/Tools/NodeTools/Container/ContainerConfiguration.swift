@@ -24,6 +24,10 @@ struct ContainerConfiguration {
     /// The topics of `KAFKA_CREATE_TOPICS`.
     let topics: [StartupTopic]
 
+    /// The last line of the image's own `server.properties`, which exists for commands that run `kafka-server-start.sh`
+    /// directly. Only the settings that a script has appended to that file count as mounted.
+    static let endOfImageDefaults = "# End of the image's defaults.\n"
+
     /// Derives a node's configuration from the container's environment variables and mounted files.
     ///
     /// - Parameter mountedPaths: the paths at which to look for a mounted `server.properties`, before those of other
@@ -61,13 +65,22 @@ struct ContainerConfiguration {
         restoreListenerPrefixes()
         try loadBitnamiJAASFile()
         if !ignoresVariables, environment.hasBitnamiVariables { try applyBitnamiSecurity() }
+        if environment.variables.keys.contains(where: { $0.hasPrefix("KAFKA_REST_") }) {
+            notices.append(
+                "The KAFKA_REST_ variables have no effect, because this image does not contain the REST "
+                    + "Proxy. If clients use it, move these variables and its port to a service with the "
+                    + "image confluentinc/cp-kafka-rest.")
+        }
     }
 
     private func mountedFile(
         _ paths: [String]
     ) throws(ToolFailure) -> (path: String, properties: Properties)? {
         for path in paths where host.exists(path) {
-            let text = try host.read(path)
+            var text = try host.read(path)
+            if let end = text.firstRange(of: Self.endOfImageDefaults) {
+                text.removeSubrange(..<end.upperBound)
+            }
             let properties: Properties
             do { properties = try Properties(parsing: text) } catch {
                 throw .failed("\(path): \(error)")
@@ -85,6 +98,13 @@ struct ContainerConfiguration {
     /// The well-formed entries of `listeners` or `advertised.listeners`. Validation reports the others later.
     func addresses(_ key: String) -> [ListenerAddress] {
         list(key).compactMap { ListenerAddress($0) }
+    }
+
+    var nodeID: String { properties["node.id"] ?? properties["broker.id"] ?? "1" }
+
+    /// The configured log directories, including that of the metadata log.
+    var directories: [String] {
+        list(properties["log.dirs"] == nil ? "log.dir" : "log.dirs") + list("metadata.log.dir")
     }
 
     var isBroker: Bool { list("process.roles").contains("broker") }

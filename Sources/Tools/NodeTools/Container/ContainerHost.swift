@@ -10,6 +10,8 @@ struct ContainerHost {
     var hostName: String
     /// The paths at which a volume or a file is mounted.
     var mountPoints: Set<String>
+    /// The mount points of the volumes that the engine has created only because the image declares them.
+    var anonymousVolumes: Set<String>
     var exists: (_ path: String) -> Bool
     var read: (_ path: String) throws(ToolFailure) -> String
     /// Returns a new random string that is fit for a password.
@@ -18,28 +20,45 @@ struct ContainerHost {
     /// Returns the host name, mounts and files of the container or machine that this process runs in.
     static func current(_ host: ToolContext) throws(ToolFailure) -> ContainerHost {
         let entropy = LinuxEntropy()
-        let mounts = try host.text(ofFile: "/proc/self/mounts").split(separator: "\n")
+        let mounts = Self.mounts(in: try host.text(ofFile: "/proc/self/mountinfo"))
         return ContainerHost(
-            hostName: HostProcess.hostName,
-            mountPoints: Set(
-                mounts.compactMap { $0.split(separator: " ").dropFirst().first.map(String.init) }),
+            hostName: HostProcess.hostName, mountPoints: Set(mounts.map(\.path)),
+            anonymousVolumes: Set(mounts.filter(\.isAnonymous).map(\.path)),
             exists: { host.fileSystem.exists($0) },
             read: { path throws(ToolFailure) in try host.text(ofFile: path) },
             makeSecret: { UUID.random { entropy.next() }.description })
     }
 
-    /// The default for `log.dirs`. Each Kafka image has its own data directory; this is the one at which a volume is
+    /// Parses `/proc/self/mountinfo`. Docker, Podman and containerd name an anonymous volume with 64 hexadecimal digits.
+    static func mounts(in mountInfo: String) -> [(path: String, isAnonymous: Bool)] {
+        mountInfo.split(separator: "\n").compactMap { line in
+            let fields = line.split(separator: " ")
+            guard fields.count > 4 else { return nil }
+            let name = fields[3].split(separator: "/").last { $0 != "_data" } ?? ""
+            return (String(fields[4]), name.count == 64 && name.allSatisfy(\.isHexDigit))
+        }
+    }
+
+    /// Returns the default for `log.dirs`. Each Kafka image has its own data directory; this is the one at which a volume is
     /// mounted.
     ///
     /// The choice depends on the mounts rather than on the variable names, because compose files often mix the
     /// variables of several images.
-    var dataDirectory: String {
+    func dataDirectory(nodeID: String) -> String {
         let layouts = [
             (["/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"], "/bitnami/kafka/data"),
             (["/kafka"], "/kafka/kafka-logs-\(hostName)"),
             (["/tmp/kraft-combined-logs"], "/tmp/kraft-combined-logs"),
             (["/tmp/kafka-logs"], "/tmp/kafka-logs"),
         ]
-        return layouts.first { !mountPoints.isDisjoint(with: $0.0) }?.1 ?? "/var/lib/kafka/data"
+        // The image declares Debezium's volume as well as its own, so both paths are always mount points.
+        let (own, debezium) = ("/var/lib/kafka/data", "/kafka/data")
+        let isOnlyNamedVolume =
+            mountPoints.contains(debezium) && !anonymousVolumes.contains(debezium)
+            && anonymousVolumes.contains(own)
+        if isOnlyNamedVolume || exists("\(debezium)/\(nodeID)/meta.properties") {
+            return "\(debezium)/\(nodeID)"
+        }
+        return layouts.first { !mountPoints.isDisjoint(with: $0.0) }?.1 ?? own
     }
 }

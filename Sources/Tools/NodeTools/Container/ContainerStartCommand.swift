@@ -52,18 +52,7 @@ package enum ContainerStartCommand: Tool {
         if let service = try ContainerService.requested(by: HostProcess.environment) {
             return try start(service, in: directory, arguments, host)
         }
-        var file = directory + "/server.properties"
-        var mounted = [(arguments.value("mounted") ?? "/mnt/shared/config") + "/server.properties"]
-        if container.exists(file), try !container.read(file).hasPrefix(header) {
-            // The user mounted a file where the generated one would go.
-            mounted.append(file)
-            file = (HostProcess.environment["TMPDIR"] ?? "/tmp") + "/martlet-server.properties"
-        }
-        let configuration = try ContainerConfiguration(
-            variables: HostProcess.environment, mountedPaths: mounted, host: container)
-        let launched = arguments.value("launch")
-        file = launched ?? arguments.value("configure") ?? file
-        if launched == nil { try write(header + configuration.properties.text, to: file, host) }
+        let (configuration, file) = try configure(in: directory, arguments, container, host)
         if arguments.has("configure") { return ExitCode.success }
 
         try rejectInitScripts(host)
@@ -84,7 +73,7 @@ package enum ContainerStartCommand: Tool {
         for notice in configuration.notices { host.output.error("NOTICE: \(notice)") }
         // Between `configure` and `launch`, scripts for Confluent's image format the storage with an ID of their own.
         let clusterID =
-            (launched == nil ? nil : storedClusterID) ?? configuration.environment.clusterID
+            (arguments.has("launch") ? storedClusterID : nil) ?? configuration.environment.clusterID
             ?? storedClusterID ?? defaultClusterID
         let code = await StorageTool.execute(
             ["format", "--ignore-formatted", "--config", file]
@@ -94,6 +83,47 @@ package enum ContainerStartCommand: Tool {
             on: host)
         guard code == ExitCode.success else { return code }
         try start(file, createsTopics: node.isBroker && !configuration.topics.isEmpty, host)
+    }
+
+    /// Derives the node's configuration and returns it with the path of its file. The method writes that file unless
+    /// `--launch` is given. It does not return if the command must be repeated as the owner of the storage.
+    private static func configure(
+        in directory: String, _ arguments: Arguments, _ container: ContainerHost,
+        _ host: ToolContext
+    ) throws(ToolFailure) -> (configuration: ContainerConfiguration, file: String) {
+        let file = directory + "/server.properties"
+        var mounted = [(arguments.value("mounted") ?? "/mnt/shared/config") + "/server.properties"]
+        let existing = container.exists(file) ? try container.read(file) : header
+        let isUsersFile =
+            !existing.hasPrefix(header)
+            && !existing.hasSuffix(ContainerConfiguration.endOfImageDefaults)
+        if isUsersFile { mounted.append(file) }
+        let configuration = try ContainerConfiguration(
+            variables: HostProcess.environment, mountedPaths: mounted, host: container)
+        let text = header + configuration.properties.text
+        if let file = arguments.value("configure") {
+            try write(text, to: file, host)
+            return (configuration, file)
+        }
+        let given = ["mounted", "config-dir", "launch"].compactMap { flag in
+            arguments.value(flag).map { "--\(flag)=\($0)" }
+        }
+        try ContainerUser.becomeOwner(
+            of: configuration.directories, repeating: [name] + given, host)
+        if let file = arguments.value("launch") { return (configuration, file) }
+
+        let temporary = (HostProcess.environment["TMPDIR"] ?? "/tmp") + "/martlet-server.properties"
+        do {
+            if !isUsersFile {
+                try write(text, to: file, host)
+                return (configuration, file)
+            }
+        } catch {
+            // Pods often have a read-only root file system, or a user outside the image's groups.
+            host.output.error("NOTICE: \(file) cannot be written, so the node uses \(temporary).")
+        }
+        try write(text, to: temporary, host)
+        return (configuration, temporary)
     }
 
     private static func start(
@@ -106,7 +136,8 @@ package enum ContainerStartCommand: Tool {
                 _ = try ChildProcess(
                     path: program, arguments: ["martlet", name, "--create-topics", file])
             }
-            try HostProcess.exec(path: program, arguments: ["martlet", "server-start", file])
+            // Liveness probes run `pgrep -f kafka`, which matches the program's path in the image.
+            try HostProcess.exec(path: program, arguments: [program, "server-start", file])
         } catch {
             throw .failed("the node cannot be started: \(error.reason)")
         }
@@ -172,8 +203,9 @@ package enum ContainerStartCommand: Tool {
         guard stored?.version != 0 || host.fileSystem.exists(metadataLog) else {
             throw .failed(
                 "\(directory) holds the data of a broker whose metadata is in ZooKeeper, which "
-                    + "Martlet cannot read. Migrate the cluster to KRaft with Kafka 3.9 first. A "
-                    + "start with an empty volume would abandon this data.")
+                    + "Martlet cannot read. Nothing was changed. To keep the data, migrate the cluster "
+                    + "to KRaft with Kafka 3.9 first. To start without the data, mount a new volume in "
+                    + "place of this volume, which would abandon this data.")
         }
         return stored?.clusterID
     }

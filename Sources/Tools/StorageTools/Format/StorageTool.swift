@@ -202,7 +202,9 @@ package enum StorageTool: Tool {
             guard halves.count == 2, let id = Int32(halves[0]), id >= 0 else { throw bad }
             guard let last = halves[1].lastIndex(of: ":") else { throw bad }
             let address = halves[1][..<last]
-            guard let directory = UUID(String(halves[1][halves[1].index(after: last)...])),
+            // Kafka ignores the four unused bits of the last character, and Bitnami's chart picks them at random.
+            let given = String(halves[1][halves[1].index(after: last)...])
+            guard let directory = UUID(MetaProperties.normalizedClusterID(given) ?? given),
                 !directory.isReserved, let colon = address.lastIndex(of: ":"),
                 let port = UInt16(address[address.index(after: colon)...]), port > 0
             else { throw bad }

@@ -7,9 +7,12 @@ import TextFormats
 @testable import ToolKit
 
 extension ContainerHost {
-    static func example(files: [String: String] = [:], mounts: Set<String> = []) -> ContainerHost {
+    static func example(
+        files: [String: String] = [:], mounts: Set<String> = [], anonymousVolumes: Set<String> = []
+    ) -> ContainerHost {
         ContainerHost(
-            hostName: "container", mountPoints: mounts, exists: { files[$0] != nil },
+            hostName: "container", mountPoints: mounts, anonymousVolumes: anonymousVolumes,
+            exists: { files[$0] != nil },
             read: { path throws(ToolFailure) in
                 guard let text = files[path] else { throw .failed("\(path) is missing") }
                 return text

@@ -199,6 +199,12 @@ struct ToolInputTests {
         }
     }
 
+    @Test func `an initial controller's directory ID may have any value in its unused bits`() throws
+    {
+        let found = try StorageTool.controllers("1@a:9093:abcdefghijklmnopqrstuv")
+        #expect(found.map(\.directoryID.description) == ["abcdefghijklmnopqrstug"])
+    }
+
     @Test func `a kraft.version that contradicts the voter configuration is rejected`() throws {
         func check(_ words: String..., hasStaticVoters: Bool = false) throws {
             try StorageTool.checkQuorumLevel(

@@ -1,0 +1,55 @@
+"""Tests the image's scripts and files that need no container."""
+
+import os
+import socket
+import subprocess
+import tempfile
+import unittest
+
+from support.cluster import ROOT, run
+
+SCRIPTS = os.path.join(ROOT, "docker", "scripts")
+
+
+class ContainerScripts(unittest.TestCase):
+    def setUp(self):
+        self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-scripts-"))
+
+    def shell(self, script):
+        """Runs a script as an init container of Bitnami's chart does."""
+        return subprocess.run(
+            ["bash", "-ec", f". {SCRIPTS}/bitnami/functions\n{script}"],
+            cwd=self.directory,
+            env={"PATH": f"{SCRIPTS}:{SCRIPTS}/bitnami:{os.environ['PATH']}", "KAFKA_CONF_FILE": "file"},
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
+
+    def test_chart_functions_edit_a_file_that_lacks_its_last_line_break(self):
+        done = self.shell("""
+            printf 'a=HOST:1,HOST:2' > file
+            kafka_server_conf_set node.id 3
+            replace_in_file file 'HO(S)T' 'x/y'
+            cat file""")
+        self.assertEqual(done.stdout, "a=x/y:1,x/y:2\nnode.id=3\n", done.stderr)
+
+    def test_retry_while_stops_at_the_first_success_or_after_the_last_attempt(self):
+        attempt = "attempt() { echo attempt; ((++count == $1)); }; count=0\n"
+        for success, attempts, code in (2, 2, 0), (4, 3, 1):
+            done = self.shell(f"{attempt}retry_while 'attempt {success}' 3 0")
+            self.assertEqual((done.stdout.count("attempt"), done.returncode), (attempts, code))
+
+    def test_wait_for_port_succeeds_only_while_the_port_accepts_connections(self):
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            command = f"wait-for-port --host=127.0.0.1 --state=inuse --timeout=1 {server.getsockname()[1]}"
+            self.assertEqual(self.shell(command).returncode, 0)
+        self.assertIn("Timed out after 1 s", self.shell(command).stderr)
+        self.assertIn("usage", self.shell("wait-for-port --state free 1").stderr)
+
+    def test_the_images_default_file_can_format_a_standalone_node(self):
+        path = os.path.join(self.directory, "server.properties")
+        with open(os.path.join(SCRIPTS, "server.properties")) as source, open(path, "w") as file:
+            file.write(f"{source.read()}log.dirs={self.directory}/data\n")
+        run("storage", "format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", path)
+        self.assertIn("node.id=1", run("storage", "info", "-c", path).stdout)

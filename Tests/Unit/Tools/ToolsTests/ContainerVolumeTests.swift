@@ -1,0 +1,124 @@
+import Configuration
+import Testing
+import TextFormats
+
+@testable import NodeTools
+@testable import ToolKit
+
+@Suite("Volumes and files of other Kafka images")
+struct ContainerVolumeTests {
+    private let declaredVolumes: Set<String> = ["/kafka/data", "/var/lib/kafka/data"]
+
+    // MARK: The user
+
+    private func user(
+        id: Int = 1000, process: Int = 1, noNewPrivileges: Int = 0, hasLauncher: Bool = true
+    ) throws -> ContainerUser {
+        let status =
+            "Name:\tmartlet\nPid:\t\(process)\nPPid:\t0\nUid:\t\(id)\t\(id)\t\(id)\t\(id)\n"
+            + "NoNewPrivs:\t\(noNewPrivileges)\n"
+        return try ContainerUser(status: status, hasLauncher: hasLauncher)
+    }
+
+    private func decision(of user: ContainerUser, owner: UInt32, deniesWrites: Bool) -> String {
+        let storage = ContainerUser.Storage(
+            directory: "/data", ownerID: owner, deniesWrites: deniesWrites)
+        do { return try user.mustSwitch(for: [storage]) ? "switch" : "stay" } catch {
+            guard case .failed(let message) = error else { return "\(error)" }
+            return message
+        }
+    }
+
+    @Test func `a node runs as UID 1001 on storage of that user, whether or not it is formatted`()
+        throws
+    {
+        #expect(decision(of: try user(), owner: 1001, deniesWrites: true) == "switch")
+        #expect(decision(of: try user(), owner: 1001, deniesWrites: false) == "switch")
+        #expect(decision(of: try user(), owner: 1000, deniesWrites: false) == "stay")
+        #expect(decision(of: try user(id: 1001), owner: 1001, deniesWrites: false) == "stay")
+    }
+
+    @Test func `a container that cannot switch to UID 1001 is told to set that user`() throws {
+        let users = [
+            try user(id: 1234), try user(process: 7), try user(noNewPrivileges: 1),
+            try user(hasLauncher: false),
+        ]
+        for user in users {
+            #expect(decision(of: user, owner: 1001, deniesWrites: true).contains("user: \"1001\""))
+        }
+    }
+
+    @Test func `storage of another user is rejected only if the container cannot write it`() throws
+    {
+        #expect(decision(of: try user(), owner: 0, deniesWrites: true).contains("user: \"0\""))
+        #expect(decision(of: try user(), owner: 0, deniesWrites: false) == "stay")
+    }
+
+    // MARK: The log directory
+
+    @Test func `a volume is anonymous if its name has 64 hexadecimal digits`() {
+        let name = String(repeating: "0f", count: 32)
+        let mounts = ContainerHost.mounts(
+            in: """
+                21 20 8:1 /var/lib/docker/volumes/\(name)/_data /a rw - ext4 /dev/sda1 rw
+                22 20 8:1 /var/lib/containerd/containers/\(name)/volumes/\(name) /b rw - ext4 /dev/sda1 rw
+                23 20 8:1 /var/lib/docker/volumes/shop_data/_data /c rw - ext4 /dev/sda1 rw
+                24 20 8:2 / /d rw - ext4 /dev/sda2 rw
+                """)
+        #expect(mounts.map(\.path) == ["/a", "/b", "/c", "/d"])
+        #expect(mounts.map(\.isAnonymous) == [true, true, false, false])
+    }
+
+    @Test func `a node uses the log directory that Debezium's image has formatted`() throws {
+        let host = ContainerHost.example(
+            files: ["/kafka/data/7/meta.properties": ""], mounts: declaredVolumes,
+            anonymousVolumes: declaredVolumes)
+        let configuration = try ContainerConfiguration(
+            variables: ["NODE_ID": "7"], mountedPaths: [], host: host)
+        #expect(configuration.directories == ["/kafka/data/7"])
+    }
+
+    @Test func `new storage uses Debezium's directory only if that is the only named volume`() {
+        func directory(anonymous: Set<String>) -> String {
+            ContainerHost.example(mounts: declaredVolumes, anonymousVolumes: anonymous)
+                .dataDirectory(nodeID: "1")
+        }
+        #expect(directory(anonymous: ["/var/lib/kafka/data"]) == "/kafka/data/1")
+        for anonymous in [declaredVolumes, ["/kafka/data"], []] {
+            #expect(directory(anonymous: anonymous) == "/var/lib/kafka/data")
+        }
+    }
+
+    // MARK: Files and variables
+
+    @Test func `only the settings after the image's defaults count as a mounted file`() throws {
+        let path = "/mnt/shared/config/server.properties"
+        let defaults = "log.dirs=/tmp/logs\n" + ContainerConfiguration.endOfImageDefaults
+        let configuration = try ContainerConfiguration(
+            variables: [:], mountedPaths: [path],
+            host: .example(files: [path: defaults + "num.partitions=3\n"]))
+        #expect(configuration.properties.keys.sorted() == ["num.partitions"])
+    }
+
+    @Test func `a ZooKeeper broker formats its storage with the SCRAM users of its start script`()
+        throws
+    {
+        let credential = "SCRAM-SHA-256=[name=alice,password=secret]"
+        let configuration = try ContainerConfiguration.validated(
+            ["KAFKA_ZOOKEEPER_CONNECT": "zookeeper:2181"],
+            files: ["/opt/kafka/config/scram-credentials": credential + "\n"])
+        #expect(configuration.scramCredentials == [credential])
+    }
+
+    @Test func `a broker with the variables of the REST Proxy reports that it lacks the proxy`()
+        throws
+    {
+        func hasNotice(_ variables: [String: String]) throws -> Bool {
+            try ContainerConfiguration.validated(variables).notices.contains {
+                $0.contains("cp-kafka-rest")
+            }
+        }
+        #expect(try hasNotice(["KAFKA_REST_LISTENERS": "http://0.0.0.0:8082"]))
+        #expect(try !hasNotice([:]))
+    }
+}
