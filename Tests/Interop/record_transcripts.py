@@ -3,12 +3,11 @@
 import unittest
 
 import distribution
-from mixed_cluster import KAFKA, MixedCluster
+from kafka_testbed import kafka_testbed
 from support.differential import execution, recordings
 from support.differential.comparison import unequal_values
 from support.differential.generator import generate
 from support.differential.history import PROFILES
-from support.differential.testbed import Testbed, settings
 
 
 class Recording(unittest.TestCase):
@@ -17,8 +16,8 @@ class Recording(unittest.TestCase):
         stable, unstable = {}, []
         for profile in PROFILES:
             histories = [history for history in map(generate, recordings.SEEDS) if history.profile == profile]
-            with MixedCluster(profile.nodes, **settings(profile)) as cluster:
-                transcripts = execution.run(Testbed(cluster.start(KAFKA)), 2 * histories)
+            with kafka_testbed(profile) as testbed:
+                transcripts = execution.run(testbed, 2 * histories)
             for history, first, second in zip(histories, transcripts, transcripts[len(histories) :]):
                 if difference := next(unequal_values(first, second), None):
                     unstable.append(f"Seed {history.seed}: {difference}")

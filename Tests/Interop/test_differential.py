@@ -3,74 +3,86 @@
 MARTLET_HISTORIES selects the seeds, as `7` or `1-100`. docs/testing.md describes the differential test.
 """
 
-import collections
 import os
+import time
 import unittest
 
-from mixed_cluster import KAFKA, MixedCluster, progress
+from kafka_testbed import kafka_testbed
+from mixed_cluster import progress
 from support.clients import schemas
-from support.differential import execution, fields
-from support.differential.comparison import first_difference
+from support.differential import fields
+from support.differential.campaign import Campaign, System
 from support.differential.generator import generate
 from support.differential.history import PROFILES
 from support.differential.martlet import martlet_testbed
-from support.differential.permitted import PERMITTED
+from support.differential.permitted import Scope
 from support.differential.reduction import reduce
-from support.differential.testbed import Testbed, settings
 
 FIRST_SEED, _, LAST_SEED = os.environ.get("MARTLET_HISTORIES", "1001-1030").partition("-")
 SEEDS = range(int(FIRST_SEED), int(LAST_SEED or FIRST_SEED) + 1)
 # The number of kinds of differences that the test reduces for each profile.
 REDUCTIONS_MAX = int(os.environ.get("MARTLET_REDUCTIONS", "3"))
-# The number of further executions of a history that has shown a difference.
-CONFIRMATIONS = 2
 # The test fails if more histories than this share have no reproducible result, because it would then prove little.
 UNSTABLE_SHARE_MAX = 0.05
 
 
 class Histories(unittest.TestCase):
     def test_martlet_responds_like_kafka(self):
+        all_histories = list(map(generate, SEEDS))
         for profile in PROFILES:
-            histories = [history for history in map(generate, SEEDS) if history.profile == profile]
-            if histories:
-                with self.subTest(profile.name), MixedCluster(profile.nodes, **settings(profile)) as cluster:
-                    with martlet_testbed(profile, event_loops=2) as martlet:
-                        self.kafka, self.martlet = Testbed(cluster.start(KAFKA)), martlet
-                        self.assert_versions_are_covered()
-                        self.assert_no_difference(profile, histories)
+            if histories := [history for history in all_histories if history.profile == profile]:
+                with self.subTest(profile.name):
+                    self.run_profile(profile, histories)
 
-    def assert_versions_are_covered(self):
-        advertised = self.kafka.admin.call(None, "ApiVersions", 3, ClientSoftwareName="a", ClientSoftwareVersion="1")
+    def run_profile(self, profile, histories):
+        def report(text):
+            progress(f"{profile.name}: {text}")
+
+        def cpu_seconds():
+            return sum(os.times()[:4])
+
+        start, cpu_start = time.monotonic(), cpu_seconds()
+        with (
+            System("Kafka", lambda: kafka_testbed(profile), report) as kafka,
+            System("Martlet", lambda: martlet_testbed(profile, event_loops=2), report) as martlet,
+        ):
+            self.assert_versions_are_covered(kafka.started())
+            campaign = Campaign(kafka, martlet, report)
+            campaign.run(histories)
+            reports = self.describe(campaign, histories, report)
+        # The CPU time of the nodes counts only after they have ended.
+        wall, cpu = ((total / len(histories)) for total in (time.monotonic() - start, cpu_seconds() - cpu_start))
+        report(f"With cluster starts and repetitions, a history took {wall:.2f} s, and {cpu:.2f} s of CPU time")
+        self.assertFalse(bool(reports), "\n\n".join(reports))
+        self.assertEqual(martlet.failures, [])
+        self.assertLessEqual(len(campaign.unstable), 1 + UNSTABLE_SHARE_MAX * len(histories))
+
+    def assert_versions_are_covered(self, kafka):
+        advertised = kafka.admin.call(None, "ApiVersions", 3, ClientSoftwareName="a", ClientSoftwareVersion="1")
         latest = {each["ApiKey"]: each["MaxVersion"] for each in advertised["ApiKeys"]}
         for api in fields.CLIENT_APIS:
             generated = fields.versions(api)[-1]
             # Kafka serves the telemetry APIs without advertising them.
             self.assertEqual(latest.get(schemas.request(api)["key"], generated), generated, f"KAFKA_VERSIONS of {api}")
 
-    def compare(self, histories, tally=None):
-        expected = execution.run(self.kafka, histories)
-        transcripts = execution.run(self.martlet, histories, expected)
-        return [first_difference(*each, tally) for each in zip(histories, expected, transcripts)]
-
-    def assert_no_difference(self, profile, histories):
-        tally = collections.Counter()
-        differences = first = [each for each in self.compare(histories, tally) if each]
-        # Kafka's result is sometimes random, for example because of the order of random member IDs in a hash table.
-        for _ in range(CONFIRMATIONS):
-            differences = [each for each in self.compare([each.history for each in differences]) if each]
-        unstable = [each for each in first if all(each.history is not other.history for other in differences)]
-        progress(f"{profile.name}: {len(histories)} histories, {len(differences)} differ, {len(unstable)} are unstable")
+    def describe(self, campaign, histories, report):
+        """Prints the result of a campaign, and returns the description of each kind of difference."""
+        differences, unstable = campaign.confirmed, campaign.unstable
+        cut = sum(count for entry, count in campaign.tally.items() if entry.scope is Scope.HISTORY)
+        report(
+            f"Of {len(histories)} histories, {len(differences)} differ, {len(unstable)} are unstable,"
+            f" and {cut} were compared only up to a permitted difference"
+        )
         for difference in unstable:
-            progress(f"This difference did not occur in every execution. {difference}")
-        for entry, count in tally.most_common():
-            progress(f"{count:7} {'permitted' if entry in PERMITTED else 'UNRESOLVED'}: {entry.row}")
+            report(f"This difference did not occur in every execution. {difference}")
+        for entry, count in campaign.tally.most_common():
+            report(f"{count:7} permitted for a {entry.scope.name.lower()}: {entry.row}")
         reports = []
         for index, difference in enumerate({each.signature: each for each in differences}.values()):
             seeds = [each.history.seed for each in differences if each.signature == difference.signature]
-            reduced = reduce(difference, self.compare) if index < REDUCTIONS_MAX else None
+            reduced = reduce(difference, campaign.compare) if index < REDUCTIONS_MAX else None
             reports.append(f"{difference.signature}, in the seeds {seeds}\n{reduced or difference}")
-            reports += [f"The reduced history:\n{reduced.history}"] if reduced else []
-        # A run takes long, so the reports of a profile appear before the next profile starts.
-        print(*reports, sep="\n\n", flush=True)
-        self.assertFalse(bool(reports), "\n\n".join(reports))
-        self.assertLessEqual(len(unstable), 1 + UNSTABLE_SHARE_MAX * len(histories))
+            reports[-1] += f"\nThe reduced history:\n{reduced.history}" if reduced else ""
+            # A run takes long, so each report appears at once.
+            report(reports[-1])
+        return reports

@@ -239,9 +239,10 @@ extension RecordBatchBuilder {
     /// number.
     public static func endTransaction(
         _ marker: EndTransactionMarker, producerID: ProducerID, producerEpoch: Int16,
-        timestamp: Timestamp
+        timestamp: Timestamp, timestampType: TimestampType = .createTime
     ) -> SharedBytes {
         var options = Options()
+        options.timestampType = timestampType
         options.isTransactional = true
         options.producerID = producerID
         options.producerEpoch = producerEpoch

@@ -28,7 +28,10 @@ package enum TransactionMarkerWriter {
                     defer { count += 1 }
                     guard let id, marker.producerID >= 0, marker.producerEpoch >= 0 else {
                         let error: ErrorCode =
-                            id == nil ? .unknownTopicOrPartition : .invalidProducerIdMapping
+                            id.flatMap {
+                                appender.context.image.partition(PartitionKey($0, partition))
+                            }
+                                == nil ? .unknownTopicOrPartition : .invalidProducerIdMapping
                         rejected.append((count, .failure(error)))
                         continue
                     }

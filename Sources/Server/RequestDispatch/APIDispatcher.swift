@@ -42,7 +42,7 @@ package final class APIDispatcher: RequestHandler {
         }
         do throws(DecodeError) {
             let scope = RequestScope(context: context, shard: shard, connection: connection)
-            if let allowed = try scope.authorizedScope,
+            if let allowed = try scope.normalized.authorizedScope,
                 try !allowed.rejectIfStateMemoryIsExhausted()
             {
                 try entry.handle(allowed)

@@ -11,7 +11,7 @@ package struct RequestScope {
     package let shard: Shard
     /// The connection on which the request arrived. Nil for a request that was forwarded in an Envelope.
     package let connection: ClientConnection?
-    /// The decoded request after authorization has removed the entries that the client may not access.
+    /// The decoded request after normalization or authorization has removed entries from it.
     var authorizedRequest: (any RequestMessage)?
 
     package init(context: RequestContext, shard: Shard, connection: ClientConnection?) {

@@ -87,7 +87,6 @@ extension Controller {
             return "The only valid name for the CLUSTER resource is "
                 + AclResourceType.clusterName.text
         }
-        if rule.host.isEmpty { return "Host pattern cannot be null or empty" }
         if rule.host.text.contains("/"), CIDRRange(rule.host.text) == nil {
             return "Invalid host pattern: \(rule.host) is not a CIDR range such as 10.0.0.0/8"
         }

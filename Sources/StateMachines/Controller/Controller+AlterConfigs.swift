@@ -103,12 +103,21 @@ extension Controller {
             }
             wanted[entry.name] = try value(after: entry, in: alteration.resource, present)
         }
+        let isTopic = alteration.resource.kind == .topic
+        let topic = alteration.resource.name
+        if isTopic, let validationError = TopicNameValidator.validationError(in: topic) {
+            throw ControllerError(.invalidTopicException, validationError)
+        }
         let names = touched.sorted()
         // Kafka's controller may have stored configs that Martlet rejects. They stay, and must not block other changes.
         wanted = wanted.filter {
             touched.contains($0.key) || !isForeign($0.key, $0.value, in: alteration.resource)
         }
         let checked = try check(wanted, names, of: alteration.resource)
+        // As in Kafka, an invalid config takes precedence over an unknown topic.
+        if isTopic, draft.image.topicID(named: topic) == nil {
+            throw ControllerError(.unknownTopicOrPartition, "The topic '\(topic)' does not exist.")
+        }
         if touched.contains(Self.remoteStorageConfig) {
             try checkRemoteStorageDisabling(of: alteration.resource, checked, draft.image)
         }
@@ -145,14 +154,6 @@ extension Controller {
             throw ControllerError(.invalidRequest, "Default resources are not allowed here.")
         }
         switch resource.kind {
-        case .topic:
-            if let validationError = TopicNameValidator.validationError(in: resource.name) {
-                throw ControllerError(.invalidTopicException, validationError)
-            }
-            guard draft.image.topicID(named: resource.name) != nil else {
-                throw ControllerError(
-                    .unknownTopicOrPartition, "The topic '\(resource.name)' does not exist.")
-            }
         case .broker:
             guard !resource.name.isEmpty else { return }
             guard let number = Int32(resource.name.text), number >= 0 else {
@@ -163,7 +164,7 @@ extension Controller {
                 throw ControllerError(
                     .brokerIdNotRegistered, "No broker with id \(number) found.")
             }
-        case .group, .clientMetrics: return
+        case .topic, .group, .clientMetrics: return
         default:
             throw ControllerError(
                 .invalidRequest, "Unsupported resource type \(resource.kind.rawValue)")

@@ -82,6 +82,10 @@ extension Controller {
                     "Too \(amount) iterations: \(record.iterations). The allowed range is "
                         + "\(allowed.lowerBound) to \(allowed.upperBound).")
             }
+            guard !record.storedKey.isEmpty else {
+                // Kafka returns this code.
+                throw ControllerError(.unknownServerError, "The salted password must not be empty")
+            }
             guard record.salt.count <= Self.saltCountMax else {
                 throw ControllerError(
                     .unacceptableCredential, "The salt must not exceed \(Self.saltCountMax) bytes")

@@ -7,7 +7,13 @@ extension GroupCoordinatorShard {
     /// Returns true if a group of any type, or any offset, exists under this group ID.
     public func exists(_ group: Identifier) -> Bool {
         classic[group] != nil || consumers.has(group) || shares.has(group) || streams.has(group)
-            || offsets.has(group)
+            || offsets.has(group) || emptySimpleGroups.contains(group)
+    }
+
+    /// Keeps a simple group in existence although it has no offsets, unless `groupsMax` such groups exist.
+    mutating func keepSimpleGroup(_ group: Identifier) {
+        guard !exists(group), emptySimpleGroups.count < groupsMax else { return }
+        emptySimpleGroups.insert(group)
     }
 
     /// Throws GROUP_MAX_SIZE_REACHED if this coordinator shard has reached its maximum number of groups.
@@ -34,7 +40,9 @@ extension GroupCoordinatorShard {
             }
             var records =
                 shard.offsets.tombstones(of: group) + shard.retainedOffsets.tombstones(of: group)
-            if let found = shard.classic[group] { records.append(found.tombstone) }
+            if shard.classic[group] != nil || shard.isSimple(group) {
+                records.append(ClassicGroup(id: group).tombstone)
+            }
             records += shard.consumers.tombstones(of: group) + shard.streams.tombstones(of: group)
             let last = records.suffix(Self.recordsPerBatch(of: group))
             shard.write(Array(records.dropLast(last.count)), &context)
@@ -55,7 +63,7 @@ extension GroupCoordinatorShard {
                 id: $0.id, protocolType: $0.protocolType ?? "", state: $0.phase.name,
                 type: GroupListing.classicType)
         }
-        for group in offsets.groupIDs where hasOnlyOffsets(group) {
+        for group in emptySimpleGroups.union(offsets.groupIDs) where isSimple(group) {
             found.append(
                 GroupListing(
                     id: group, protocolType: "", state: ClassicGroup.Phase.empty.name,
@@ -68,12 +76,13 @@ extension GroupCoordinatorShard {
     /// Describes a classic group for DescribeGroups. Returns nil if no classic group has this ID.
     public func describeClassic(_ group: Identifier) -> DescribedClassicGroup? {
         if let found = classic[group] { return DescribedClassicGroup(found) }
-        guard hasOnlyOffsets(group), offsets.has(group) else { return nil }
+        guard isSimple(group) else { return nil }
         return DescribedClassicGroup(ClassicGroup(id: group))
     }
 
-    private func hasOnlyOffsets(_ group: Identifier) -> Bool {
-        classic[group] == nil && !consumers.has(group) && !streams.has(group)
+    func isSimple(_ group: Identifier) -> Bool {
+        exists(group) && classic[group] == nil && !consumers.has(group) && !streams.has(group)
+            && !shares.has(group)
     }
 
     /// The number of groups by type and state, and the number of committed offsets, for metrics.

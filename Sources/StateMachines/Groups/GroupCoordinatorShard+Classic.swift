@@ -29,10 +29,12 @@ extension GroupCoordinatorShard {
                 context.write(shard.streams.tombstones(of: request.groupID))
             }
             if shard.classic[request.groupID] == nil {
-                shard.classic[request.groupID] = ClassicGroup(id: request.groupID)
+                let group = ClassicGroup(id: request.groupID)
+                // As in Kafka, a new group survives a failover before its first rebalance has completed.
+                if !shard.isSimple(group.id) { context.write([group.record(context)]) }
+                shard.classic[group.id] = group
             }
             shard.classic[request.groupID]?.join(request, ticket, &context)
-            shard.removeIfUnused(request.groupID)
         }
     }
 
@@ -90,7 +92,6 @@ extension GroupCoordinatorShard {
         handle(now, time) { shard, context in
             if let codes = shard.classic[groupID]?.leave(members, &context) {
                 context.reply(ticket, .left(codes))
-                shard.removeIfUnused(groupID)
             } else if let group = shard.consumers.groups[groupID] {
                 shard.leaveConsumerGroup(group, members, ticket, &context)
             } else if groupID.isEmpty {
@@ -99,15 +100,6 @@ extension GroupCoordinatorShard {
                 context.reply(ticket, .left(members.map { _ in .unknownMemberId }))
             }
         }
-    }
-
-    /// Removes a classic group if no member has ever joined it successfully and it has no offsets.
-    mutating func removeIfUnused(_ groupID: Identifier) {
-        guard let group = classic[groupID], group.phase == .empty, group.generation == 0,
-            group.protocolType == nil, group.pendingJoins.isEmpty,
-            !offsets.has(groupID)
-        else { return }
-        classic[groupID] = nil
     }
 
     /// The number of groups of all types in this shard, excluding those that have only offsets.

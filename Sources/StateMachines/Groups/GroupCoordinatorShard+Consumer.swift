@@ -40,6 +40,11 @@ extension GroupCoordinatorShard {
             request.memberID.isEmpty
             ? Identifier(UUID.random { context.random.next() }.description) : request.memberID
         let isReplaced = try validateMember(id, request, &draft, context)
+        if let syntaxError = request.patternSyntaxError {
+            throw GroupRequestError(
+                .invalidRegularExpression,
+                "SubscribedTopicRegex is not a valid regular expression: \(syntaxError).")
+        }
         if let old = classic[request.groupID] { completeUpgrade(old, to: draft.group, &context) }
         let before = draft.group.members[id]
         var member = before ?? ConsumerMember(id: id)
@@ -227,7 +232,7 @@ extension GroupCoordinatorShard {
             draft.add(ConsumerGroupRecordFactory.memberTombstones(group.id, member))
         }
         draft.removeUnusedPatterns()
-        draft.bumpEpochAfterRemoval(image, &context)
+        draft.bumpEpochBetweenHeartbeats(image, &context)
         let last = removed.last ?? ""
         consumers.rebalanceStarted(group.id, cause, last, context)
         finishRebalanceIfStable(draft.group, last, &context)
@@ -244,7 +249,7 @@ extension GroupCoordinatorShard {
         context.report(group.id, done)
     }
 
-    /// Applies a new metadata image. Groups whose subscribed topics changed get a new epoch and target assignment.
+    /// Applies a new metadata image. A group whose subscribed topics have changed gets a new epoch at its next heartbeat.
     ///
     /// - Parameter topics: The names of the changed topics, or nil if any topic may have changed.
     public mutating func metadataChanged(
@@ -252,17 +257,20 @@ extension GroupCoordinatorShard {
     ) -> [GroupEffect] {
         self.image = image
         return handle(now, time) { shard, context in
-            shard.refreshShares(topics: topics, &context)
-            shard.refreshStreams(topics: topics, &context)
+            shard.shares.topicsChanged(topics)
+            shard.streams.topicsChanged(topics)
             for id in shard.consumers.ids {
                 // A newly created topic may match a regex subscription.
                 if shard.consumers.groups[id]?.hasPatterns == true { shard.resolve(id, &context) }
                 guard let group = shard.consumers.groups[id], !group.members.isEmpty,
-                    topics?.contains(where: group.isSubscribed) != false,
-                    group.hash(of: image) != group.metadataHash
+                    topics?.contains(where: group.isSubscribed) != false
                 else { continue }
-                // Mark the group stale so that the next heartbeat retries if this write fails.
+                guard group.hash(of: image) != group.metadataHash else {
+                    shard.consumers.markCurrent(id)
+                    continue
+                }
                 shard.consumers.markStale(id)
+                guard group.hasOnlyClassicMembers else { continue }
                 var draft = ConsumerGroupDraft(group)
                 draft.bumpEpoch(image, &context)
                 shard.consumers.rebalanceStarted(id, .topicsChanged, "", context)

@@ -88,15 +88,17 @@ extension GroupCoordinatorShard {
         context.write(draft.records)
     }
 
-    /// Starts session and rebalance timeouts after the `__consumer_offsets` partition is loaded, resolves regex
-    /// subscriptions, and computes any pending target assignments.
+    /// Starts session and rebalance timeouts after the `__consumer_offsets` partition is loaded, and resolves regex
+    /// subscriptions.
     mutating func consumersLoaded(_ context: inout GroupEventContext) {
         for id in consumers.ids {
             for member in consumers.groups[id]?.sortedMembers ?? [] {
                 updateTimeouts(of: member, in: id, &context)
             }
             if consumers.groups[id]?.hasPatterns == true { resolve(id, &context) }
-            consumerTargetDue(id, &context)
+            if consumers.groups[id]?.hasOnlyClassicMembers == true {
+                consumerTargetDue(id, &context)
+            }
         }
     }
 }

@@ -8,13 +8,16 @@ extension GroupCoordinatorShard {
         _ request: OffsetCommit, _ ticket: RequestTicket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
+            let request = request.rejectingMetadata(
+                longerThan: context.settings.maxOffsetMetadataSize)
             if let validationError = shard.validationError(of: request) {
                 context.reply(ticket, .error(validationError))
                 return
             }
             shard.renewSession(of: request.memberIdentity.memberID, in: request.groupID, &context)
-            let (codes, records) = Self.validateOffsets(request, context)
+            let (codes, records) = Self.results(of: request, context)
             if records.isEmpty {
+                shard.keepSimpleGroup(request.groupID)
                 context.reply(ticket, .offsets(codes))
             } else {
                 context.write(records, then: .reply(ticket, .offsets(codes)))
@@ -46,24 +49,15 @@ extension GroupCoordinatorShard {
         }
     }
 
-    /// Validates each offset of an offset commit request. Returns an error code for each, and the records for the
-    /// accepted ones.
-    static func validateOffsets(
-        _ request: OffsetCommit, _ context: GroupEventContext
+    /// Returns the error code of each offset of an offset commit request, and the records for the accepted offsets.
+    static func results(
+        of request: OffsetCommit, _ context: GroupEventContext
     ) -> (codes: [ErrorCode], records: [GroupRecord]) {
-        var codes: [ErrorCode] = []
         var records: [GroupRecord] = []
-        for entry in request.entries {
-            var code = entry.error
-            if code == .none,
-                (entry.metadata?.utf16.count ?? 0) > context.settings.maxOffsetMetadataSize
-            {
-                code = .offsetMetadataTooLarge
-            }
-            codes.append(code)
-            if code == .none { records.append(record(entry, request, context)) }
+        for entry in request.entries where entry.error == .none {
+            records.append(record(entry, request, context))
         }
-        return (codes, records)
+        return (request.entries.map(\.error), records)
     }
 
     private static func record(
@@ -92,6 +86,7 @@ extension GroupCoordinatorShard {
         if streams.has(request.groupID) { return streams.validationError(of: request) }
         if shares.has(request.groupID) { return .groupIdNotFound }
         guard request.memberIdentity.generation < 0 else {
+            if exists(request.groupID) { return .unknownMemberId }
             return request.supportsMemberEpoch ? .groupIdNotFound : .illegalGeneration
         }
         return nil
@@ -130,8 +125,7 @@ extension GroupCoordinatorShard {
     public func validationError(ofFetch identity: MemberIdentity, in group: Identifier)
         -> ErrorCode?
     {
-        guard identity.generation >= 0 || !identity.memberID.isEmpty else { return nil }
-        return consumers.validationError(ofFetch: identity, in: group)
+        consumers.validationError(ofFetch: identity, in: group)
             ?? streams.validationError(ofFetch: identity, in: group)
     }
 
@@ -199,7 +193,7 @@ extension GroupCoordinatorShard {
     /// expire while an open transaction has a pending commit for its partition.
     mutating func expireOffsets(_ context: inout GroupEventContext) {
         let groups = Set(offsets.groupIDs).union(classic.keys).union(consumers.ids)
-        for group in groups.union(streams.ids).sorted() {
+        for group in groups.union(streams.ids).union(emptySimpleGroups).sorted() {
             var records: [GroupRecord] = []
             var hasRemainingOffsets = offsets.isPending(group)
             for (key, value) in offsets.entries(of: group) {
@@ -246,6 +240,7 @@ extension GroupCoordinatorShard {
             let isOver = found.phase == .empty && found.pendingJoins.isEmpty
             return isOver ? [found.tombstone] : []
         }
+        if isSimple(group) { return [ClassicGroup(id: group).tombstone] }
         if streams.has(group) {
             return streams.isEmpty(group) ? streams.tombstones(of: group) : []
         }
@@ -273,6 +268,19 @@ extension GroupCoordinatorShard {
             context.write(Array(rest.prefix(count)))
             rest = rest.dropFirst(count)
         }
+    }
+}
+
+extension OffsetCommit {
+    /// Returns the request with an error in each entry whose metadata is too long. As in Kafka, the member's epoch is
+    /// not checked for such an entry.
+    func rejectingMetadata(longerThan limit: Int) -> OffsetCommit {
+        var request = self
+        for (index, entry) in entries.enumerated()
+        where entry.error == .none && (entry.metadata?.utf16.count ?? 0) > limit {
+            request.entries[index].error = .offsetMetadataTooLarge
+        }
+        return request
     }
 }
 

@@ -67,7 +67,7 @@ extension GroupCoordinatorShard {
             }
             guard !draft.records.isEmpty else { return }
             if hasChanged {
-                draft.bumpEpoch(shard.image, &context)
+                draft.bumpEpochBetweenHeartbeats(shard.image, &context)
                 shard.consumers.rebalanceStarted(id, .topicsChanged, "", context)
             }
             context.write(draft.records)

@@ -44,13 +44,18 @@ extension GroupCoordinatorShard {
                 "The share group has reached its maximum of \(context.settings.share.maxSize) members."
             )
         }
+        let isStale = shares.isMarkedStale(id)
         var draft = ShareGroupDraft(group)
         var member = before ?? ShareMember(id: request.memberID)
         member.update(request)
         let next = updateAndReconcile(member, &draft, &context)
-        reportRebalance(
-            draft.group, before == nil ? .memberJoined : .subscriptionChanged, next.id, &context)
-        let needed = initialize(topics: next.topics, of: draft.group, context)
+        let cause: RebalanceSummary.Cause =
+            before == nil
+            ? .memberJoined
+            : (next.topics == before?.topics ? .topicsChanged : .subscriptionChanged)
+        reportRebalance(draft.group, cause, next.id, &context)
+        let needed = initialize(
+            topics: isStale ? draft.group.subscribedTopics : next.topics, of: draft.group, context)
         beginSession(ofShare: next.id, in: id, &context)
         var reply = ConsumerHeartbeatReply(
             memberID: next.id, epoch: next.epoch, interval: interval(of: draft.group, context))
@@ -68,10 +73,11 @@ extension GroupCoordinatorShard {
         let before = draft.group.members[member.id]
         if member != before { draft.add(ShareGroupRecordFactory.memberRecord(id, member)) }
         let hasChanged = member.topics != before?.topics
-        if hasChanged {
-            draft.bumpEpoch(image, &context)
-        } else if shares.isMarkedStale(id) {
-            draft.bumpEpochIfChanged(image, &context)
+        if hasChanged || shares.isMarkedStale(id) && draft.group.needsNewEpoch(image) {
+            // The group stays stale, so that the next heartbeat retries if this write fails.
+            draft.bumpEpoch(image)
+        } else {
+            shares.markCurrent(id)
         }
         draft.updateTargetAssignmentIfDue(image, &context)
         guard hasChanged || member.epoch != draft.group.targetEpoch else { return member }
@@ -129,14 +135,14 @@ extension GroupCoordinatorShard {
             then: .reply(ticket, .heartbeat(reply)), &context)
     }
 
-    /// Removes a member and bumps the group epoch so that its partitions are reassigned.
+    /// Removes a member and bumps the group epoch, so that the next heartbeat reassigns the member's partitions.
     private mutating func remove(
         _ member: Identifier, from group: ShareGroup, _ cause: RebalanceSummary.Cause,
         then: GroupWriteCompletion = .nothing, _ context: inout GroupEventContext
     ) {
         var draft = ShareGroupDraft(group)
         draft.add(ShareGroupRecordFactory.memberTombstones(group.id, member))
-        draft.bumpEpoch(image, &context)
+        draft.bumpEpoch(image)
         reportRebalance(draft.group, cause, member, &context)
         context.write(draft.records, then: then)
     }
@@ -187,32 +193,12 @@ extension GroupCoordinatorShard {
         context.write(draft.records)
     }
 
-    /// Starts member sessions after the `__consumer_offsets` partition is loaded, and computes any pending target
-    /// assignments.
+    /// Starts member sessions after the `__consumer_offsets` partition is loaded.
     mutating func sharesLoaded(_ context: inout GroupEventContext) {
         for id in shares.ids {
             for member in shares.groups[id]?.sortedMembers ?? [] {
                 beginSession(ofShare: member.id, in: id, &context)
             }
-            shareTargetDue(id, &context)
-        }
-    }
-
-    /// Updates share groups after a metadata change, which may have added or removed subscribed partitions.
-    mutating func refreshShares(topics: [Identifier]?, _ context: inout GroupEventContext) {
-        for (id, group) in shares.groups.sorted(by: { $0.key < $1.key }) {
-            let named = group.subscribedTopics.filter { topics?.contains($0) != false }
-            guard !named.isEmpty else { continue }
-            var draft = ShareGroupDraft(group)
-            draft.bumpEpochIfChanged(image, &context)
-            let needed = initialize(topics: named, of: draft.group, context)
-            if !draft.records.isEmpty {
-                // Mark the group stale so that the next heartbeat retries if this write fails.
-                shares.markStale(id)
-                reportRebalance(draft.group, .topicsChanged, "", &context)
-                context.write(draft.records)
-            }
-            if let needed { context.write([needed.record], then: .shareStates(needed.task)) }
         }
     }
 

@@ -45,7 +45,10 @@ extension GroupCoordinatorShard {
             let partitions = PartitionSet(starts.keys.map { ($0.topicID, [$0.partition]) })
             // Bump the epoch to fence state that partition leaders are still writing for former members.
             var draft = ShareGroupDraft(group)
-            if !partitions.isEmpty { draft.bumpEpoch(shard.image, &context) }
+            if !partitions.isEmpty {
+                draft.bumpEpoch(shard.image)
+                draft.updateTargetAssignmentIfDue(shard.image, &context)
+            }
             let epoch = draft.group.epoch
             shard.change(
                 draft, partitions, .initialize(stateEpoch: epoch, startOffsets: starts),
@@ -118,14 +121,15 @@ extension GroupCoordinatorShard {
         let task = ShareStateTask(
             group: draft.group.id, partitions: partitions, change: change, purpose: purpose,
             number: shares.nextTaskNumber())
-        guard !partitions.isEmpty else {
-            completeTask(task, [:], [], &context)
-            return
-        }
-        shares.taskStarted(task, context)
         var states = draft.group.states
         update(&states, image)
         let record = ShareGroupRecordFactory.statePartitionMetadataRecord(draft.group.id, states)
+        guard !partitions.isEmpty else {
+            // As in Kafka, the request creates the group even if it changes no offset.
+            completeTask(task, [:], shares.has(task.group) ? [] : [.share(record)], &context)
+            return
+        }
+        shares.taskStarted(task, context)
         context.write(draft.records + [.share(record)], then: .shareStates(task))
     }
 }

@@ -69,8 +69,6 @@ extension GroupCoordinatorShard {
         if states != group.states {
             draft.add(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states))
         }
-        draft.bumpEpochIfChanged(image, &context)
-        reportRebalance(draft.group, .topicsChanged, "", &context)
         completeTask(task, failures, draft.records, &context)
         deleteFenced(task, failures, group, &context)
     }

@@ -77,7 +77,7 @@ extension GroupCoordinatorShard {
         if member != before { draft.add(StreamsGroupRecordFactory.memberRecord(id, member)) }
         let assignmentConfig = StreamsAssignmentConfig(of: id, image, context.settings.streams)
         let hasOtherTopics =
-            hasTopology || streams.isMarkedStale(id)
+            hasTopology || draft.group.hash(of: image) != draft.group.metadataHash
             || plan.validatedEpoch != draft.group.validatedEpoch
         if member != before || hasOtherTopics
             || assignmentConfig.stored != draft.group.assignmentConfig
@@ -187,7 +187,8 @@ extension GroupCoordinatorShard {
     mutating func finishRebalanceIfStable(
         _ group: StreamsGroup, _ last: Identifier, _ context: inout GroupEventContext
     ) {
-        guard streams.open.isOpen(group.id), group.targetEpoch == group.epoch,
+        guard streams.open.isOpen(group.id),
+            group.targetEpoch == group.epoch || group.members.isEmpty,
             ["Stable", "Empty", "NotReady"].contains(group.state),
             let done = streams.open.completeRebalance(
                 group.id, generation: group.epoch, members: group.members.count, last, context)
@@ -240,13 +241,12 @@ extension GroupCoordinatorShard {
         var draft = StreamsGroupDraft(group)
         draft.add(StreamsGroupRecordFactory.memberTombstones(group.id, member.id))
         if let plan = streams.configuredTopology(of: group.id, image, at: context.now) {
-            draft.bumpEpoch(
-                plan, image, StreamsAssignmentConfig(of: group.id, image, context.settings.streams))
+            draft.bumpEpochAfterRemoval()
             streams.open.rebalanceStarted(group.id, cause, member.id, context)
             let isLeftToHeartbeat =
-                draft.group.members.contains { !$0.value.hasLeftTemporarily }
-                && timeUntilNextAssignment(of: draft.group, context) == .zero
-                && !draft.group.isOffloaded(plan, image, context.settings.streams)
+                draft.group.members.isEmpty
+                || timeUntilNextAssignment(of: draft.group, context) == .zero
+                    && !draft.group.isOffloaded(plan, image, context.settings.streams)
             if !isLeftToHeartbeat { updateTargetAssignmentIfDue(&draft, plan, &context) }
             finishRebalanceIfStable(draft.group, member.id, &context)
         }

@@ -1,7 +1,7 @@
 internal import Metadata
 internal import Model
 
-/// Timeouts of streams groups and their members, and the handling of topic metadata changes.
+/// Timeouts of streams groups and their members.
 extension GroupCoordinatorShard {
     /// Returns the group's timing settings: its own overrides, or else the broker defaults.
     func streamsTimings(of group: Identifier) -> EffectiveGroupTimings {
@@ -76,39 +76,13 @@ extension GroupCoordinatorShard {
         context.write(draft.records)
     }
 
-    /// Starts session and rebalance timeouts after the `__consumer_offsets` partition is loaded, and computes any
-    /// pending target assignments.
+    /// Starts session and rebalance timeouts after the `__consumer_offsets` partition is loaded.
     mutating func streamsLoaded(_ context: inout GroupEventContext) {
         streams.loaded()
         for id in streams.ids {
             for member in streams.groups[id]?.sortedMembers ?? [] {
                 updateTimeouts(of: member, inStreams: id, &context)
             }
-            streamsTargetDue(id, &context)
-        }
-    }
-
-    /// Updates streams groups after a metadata change, which may have created a topology's topics or added partitions.
-    mutating func refreshStreams(topics: [Identifier]?, _ context: inout GroupEventContext) {
-        for id in streams.ids {
-            guard let group = streams.groups[id],
-                topics?.contains(where: group.topics.contains) != false
-            else { continue }
-            streams.invalidateTopology(of: id)
-            guard !group.members.isEmpty,
-                let plan = streams.configuredTopology(of: id, image, at: context.now),
-                plan.validatedEpoch != group.validatedEpoch
-                    || group.hash(of: image) != group.metadataHash
-            else { continue }
-            streams.markStale(id)
-            // The group is marked stale so that the next heartbeat retries if this write fails.
-            var draft = StreamsGroupDraft(group)
-            draft.bumpEpoch(
-                plan, image, StreamsAssignmentConfig(of: id, image, context.settings.streams))
-            streams.open.rebalanceStarted(id, .topicsChanged, "", context)
-            updateTargetAssignmentIfDue(&draft, plan, &context)
-            finishRebalanceIfStable(draft.group, "", &context)
-            context.write(draft.records)
         }
     }
 }

@@ -15,12 +15,15 @@ extension GroupCoordinatorShard {
                 context.reply(ticket, .error(.invalidProducerIdMapping))
                 return
             }
+            let request = request.rejectingMetadata(
+                longerThan: context.settings.maxOffsetMetadataSize)
             if let validationError = shard.validationError(ofTransactional: request) {
                 context.reply(ticket, .error(validationError))
                 return
             }
-            let (codes, records) = Self.validateOffsets(request, context)
+            let (codes, records) = Self.results(of: request, context)
             if records.isEmpty {
+                shard.keepSimpleGroup(request.groupID)
                 context.reply(ticket, .offsets(codes))
             } else {
                 context.write(records, by: producer, then: .reply(ticket, .offsets(codes)))
@@ -41,6 +44,7 @@ extension GroupCoordinatorShard {
         }
         guard consumers.has(request.groupID) || streams.has(request.groupID) else {
             if identity.generation < 0 { return nil }
+            if exists(request.groupID) { return .unknownMemberId }
             return request.supportsTransactionalEpochErrors ? .groupIdNotFound : .illegalGeneration
         }
         let validationError =
@@ -54,7 +58,9 @@ extension GroupCoordinatorShard {
     /// affected groups.
     @discardableResult
     public mutating func transactionEnded(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
-        offsets.completeTransaction(producer, isCommit: isCommit)
+        let groups = offsets.completeTransaction(producer, isCommit: isCommit)
+        for group in groups { keepSimpleGroup(group) }
+        return groups
     }
 
     /// Returns true if an open transaction has a pending offset commit for this group and partition.

@@ -24,6 +24,9 @@ public struct GroupCoordinatorShard: Sendable {
     /// The latest metadata image that the driver provided. Subscriptions are resolved against it.
     public var image = MetadataImage()
     var offsets = OffsetTable()
+    /// The simple groups that have no offsets. A simple group is created by an offset commit and never had a member. As
+    /// in Kafka, it exists until it is deleted or an expiration check finds it without offsets.
+    var emptySimpleGroups: Set<Identifier> = []
     /// The committed offsets of deleted topics that can still be undeleted.
     var retainedOffsets = RetainedOffsetTable()
     /// True if a write that retains or restores the committed offsets of a deleted topic has failed, and the
@@ -46,6 +49,7 @@ public struct GroupCoordinatorShard: Sendable {
         switch record {
         case .classicGroup(let key, let value):
             classic[key.group] = value.map { ClassicGroup(key, $0) }
+            emptySimpleGroups.remove(key.group)
         default: replay(record, in: transaction)
         }
     }
@@ -73,9 +77,11 @@ public struct GroupCoordinatorShard: Sendable {
     }
 
     private mutating func replay(_ record: GroupRecord, in transaction: ProducerID?) {
+        if !emptySimpleGroups.isEmpty { emptySimpleGroups.remove(record.groupID) }
         switch record {
         case .offset(let key, let value):
             offsets.replay(key, value, in: transaction)
+            if value == nil { keepSimpleGroup(key.group) }
         case .retainedOffset(let key, let value): retainedOffsets.replay(key, value)
         case .classicGroup(let key, let value):
             // An in-memory classic group is newer than its record, so replay only deletes a group or creates one that
@@ -177,7 +183,6 @@ public struct GroupCoordinatorShard: Sendable {
             classic[group]?.sessionTimedOut(member, at: due, &context)
         case .pending(let group, let member):
             classic[group]?.pendingTimedOut(member, &context)
-            removeIfUnused(group)
         case .consumerSession(let group, let member):
             consumerSessionTimedOut(group, member, at: due, &context)
         case .consumerRebalanceTimeout(let group, let member):

@@ -182,13 +182,16 @@ public struct TransactionCoordinatorShard: Sendable {
         return effects
     }
 
-    /// Aborts transactions that have exceeded their timeout and fences their producers.
+    /// Aborts transactions that have exceeded their timeout.
     private func abortTimedOutTransactions(_ time: Timestamp) -> [TransactionEffect] {
         ongoing.sorted().compactMap { id in
             guard let transaction = transactions[id],
                 time - transaction.startedAt > transaction.timeout
             else { return nil }
-            return write(id, transaction.abortingAndFencingProducer(time))
+            guard settings.hasEpochBumps, !transaction.isEpochExhausted else {
+                return write(id, transaction.abortingAndFencingProducer(time))
+            }
+            return write(id, transaction.abortingForProducer(time))
         }
     }
 

@@ -105,6 +105,21 @@ public struct TransactionMetadata: Equatable, Sendable {
         return after
     }
 
+    /// Returns the state after an abort that counts as the producer's own, as the abort after a timeout does in Kafka.
+    /// The producer obtains the bumped epoch with EndTxn or InitProducerId, and can then continue.
+    func abortingForProducer(_ time: Timestamp) -> TransactionMetadata {
+        precondition(
+            state == .ongoing && !isEpochExhausted, "the transaction must be able to bump its epoch"
+        )
+        var after = self
+        after.state = .prepareAbort
+        after.lastEpoch = epoch
+        after.epoch += 1
+        after.clientVersion = 2
+        after.updatedAt = time
+        return after
+    }
+
     /// Returns the state after all markers have been written.
     func completed(_ time: Timestamp) -> TransactionMetadata {
         precondition(state.isCompleting, "the state must be PrepareCommit or PrepareAbort")

@@ -10,6 +10,8 @@ public struct TransactionSettings: Equatable, Sendable {
     /// The schema version of record values in `__transaction_state`. The values have tagged fields if
     /// `transaction.version` is 1 or higher.
     public var recordVersion: Int16 = 0
+    /// True if `transaction.version` is 2 or higher (KIP-890).
+    public var hasEpochBumps = false
 
     public init() {}
 
@@ -22,5 +24,6 @@ public struct TransactionSettings: Equatable, Sendable {
         expiryInterval = settings.duration(
             "transaction.remove.expired.transaction.cleanup.interval.ms")
         recordVersion = min(level, 1)
+        hasEpochBumps = level >= 2
     }
 }

@@ -1,24 +1,28 @@
 """The parts of the differential test that need no cluster: the generator, the comparison, the reducer and the table."""
 
+import contextlib
 import os
 import unittest
+from unittest import mock
 
 from support import ROOT
 from support.clients import schemas
 from support.clients.raw_client import frame
 from support.differential import fields, permitted
 from support.differential.bindings import Bindings
+from support.differential.campaign import Campaign, System
 from support.differential.comparison import Difference, first_difference
 from support.differential.generator import generate
 from support.differential.history import RESTARTS, STEADY, Disconnect, Fault, History, Request
 from support.differential.reduction import reduce
+from support.differential.testbed import Disturbed
 
 
 class Table(unittest.TestCase):
     def test_every_entry_cites_a_row_of_the_documented_differences(self):
         with open(os.path.join(ROOT, "docs", "differences-from-kafka.md")) as page:
             rows = {line.split("|")[1].strip() for line in page if line.startswith("|")}
-        cited = {*(entry.row for entry in permitted.PERMITTED + permitted.UNRESOLVED), *permitted.UNOBSERVED_ROWS}
+        cited = {*(entry.row for entry in permitted.PERMITTED), *permitted.UNOBSERVED_ROWS}
         self.assertEqual(cited - rows, set())
 
 
@@ -68,6 +72,42 @@ class Comparison(unittest.TestCase):
     def test_a_wait_that_expires_on_both_systems_is_a_difference(self):
         transcript = [{"Failure": "expired"}, {}]
         self.assertIsNotNone(first_difference(self.history, transcript, transcript))
+
+
+class Campaigns(unittest.TestCase):
+    histories = [History(seed, STEADY, (Disconnect("a"),)) for seed in range(8)]
+
+    def run_campaign(self, run_on_martlet):
+        def run(testbed, histories, expected):
+            if testbed == "Martlet":
+                run_on_martlet([history.seed for history in histories])
+            return [[{}] for _ in histories]
+
+        def system(name):
+            return System(name, lambda: contextlib.nullcontext(name), lambda text: None)
+
+        campaign = Campaign(system("Kafka"), system("Martlet"), lambda text: None)
+        with mock.patch("support.differential.execution.run", run):
+            campaign.run(self.histories)
+        return campaign
+
+    def test_a_history_that_ends_a_node_is_the_only_one_that_differs(self):
+        def run(seeds):
+            if 5 in seeds:
+                raise ConnectionError()
+
+        campaign = self.run_campaign(run)
+        self.assertEqual([each.history.seed for each in campaign.confirmed], [5])
+        self.assertEqual(campaign.unstable, [])
+
+    def test_a_failure_of_a_cluster_that_does_not_recur_is_still_reported(self):
+        campaign = self.run_campaign(mock.Mock(side_effect=[ConnectionError(), None, None]))
+        self.assertEqual((campaign.confirmed, len(campaign.martlet.failures)), ([], 1))
+
+    def test_histories_that_a_stalled_machine_has_disturbed_are_repeated_and_do_not_count(self):
+        campaign = self.run_campaign(mock.Mock(side_effect=[Disturbed(), None]))
+        self.assertEqual((campaign.confirmed, campaign.unstable, campaign.martlet.failures), ([], [], []))
+        self.assertEqual(campaign.martlet.starts, 2)
 
 
 class Reduction(unittest.TestCase):

@@ -131,7 +131,9 @@ extension TransactionManager {
             backOff(because: code.name, initial: Self.concurrentTransactionsBackoff, now: now)
         case _ where code.retryPolicy != .fail:
             backOff(because: code.name, now: now)
-        case .producerFenced, .invalidProducerEpoch:
+        // With transaction version 2, the commit of a transaction that has timed out gets INVALID_TXN_STATE.
+        case .producerFenced, .invalidProducerEpoch,
+            .invalidTxnState where usesVersion2 && step == .end(commit: true):
             let message =
                 "Another producer uses the transactional ID \(transactionalID), or the transaction "
                 + "lasted longer than transaction.timeout.ms."

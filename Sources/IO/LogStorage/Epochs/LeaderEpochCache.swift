@@ -48,7 +48,7 @@ public struct LeaderEpochCache: Hashable, Sendable {
     /// entries, returns `epoch` itself with the start offset of the first entry (KIP-279).
     public func endOffset(of epoch: LeaderEpoch, logEndOffset: Offset) -> OffsetAndEpoch {
         let unknown = OffsetAndEpoch(offset: .none, epoch: .none)
-        guard epoch >= .zero, let latest else { return unknown }
+        guard epoch != .none, let latest else { return unknown }
         if epoch == latest.epoch { return OffsetAndEpoch(offset: logEndOffset, epoch: epoch) }
         guard epoch < latest.epoch, let first = entries.first else { return unknown }
         guard epoch >= first.epoch else {

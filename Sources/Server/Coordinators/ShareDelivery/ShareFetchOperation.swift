@@ -122,7 +122,7 @@ package final class ShareFetchOperation: ParkedFetch {
     private func finishRound() {
         defer { releaseWakeupToken() }
         let hasResults = results.contains {
-            $0.count > 0 || $0.error != .none || $0.isSessionClosed
+            $0.count > 0 || $0.error != .none || $0.isSessionClosed || $0.wasOutOfRange
         }
         if isMeasuring {
             let availableBytes = results.reduce(0) { $0 + $1.availableBytes }

@@ -23,7 +23,9 @@ extension SharePartitionDriver {
         result.seenChangeCount = changeCount
         guard !isAwaitingEpochCheck(to: request.member.id) else { return result }
         let log = partition.log
+        result.wasOutOfRange = stateMachine?.nextOffset ?? log.earliestOffset < log.earliestOffset
         stateMachine?.logStartMoved(to: log.earliestOffset)
+        guard !result.wasOutOfRange else { return result }
         let end = partition.readableEnd(for: reader)
         guard isAcquirable, let next = stateMachine?.nextOffset else { return result }
         guard next >= end || partition.replicaManager.descriptors.mayOpenFiles() else {

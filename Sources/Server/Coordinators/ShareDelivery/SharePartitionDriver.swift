@@ -145,8 +145,9 @@ final class SharePartitionDriver {
     private func begin(with state: ShareState) {
         let log = partition.log
         do throws(CorruptShareStateError) {
+            // The next fetch handles a start offset below the log start offset.
             stateMachine = try SharePartition(
-                state, log: log.earliestOffset...log.logEndOffset,
+                state, log: min(state.startOffset, log.earliestOffset)...log.logEndOffset,
                 settings: shares.settings(of: group))
         } catch {
             return loadFailed(.corruptMessage)

@@ -35,6 +35,8 @@ package struct SharePartitionResult: Sendable {
     var isScanIncomplete = false
     /// True if the member's share session has ended, so that no client waits for the response.
     var isSessionClosed = false
+    /// True if the next record was below the log start offset. As in Kafka, the fetch then returns without records.
+    var wasOutOfRange = false
 
     package var recordBytes: Int { records.reduce(0) { $0 + $1.count } }
 

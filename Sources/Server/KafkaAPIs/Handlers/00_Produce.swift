@@ -148,6 +148,14 @@ private struct FlattenedProduceRequest {
         }
     }
 
+    private static func isOneBatch(_ records: SharedBytes) -> Bool {
+        do throws(RecordBatchError) {
+            return try RecordBatchHeader(records).sizeInBytes == records.count
+        } catch {
+            return false
+        }
+    }
+
     func response(
         _ outcomes: [ProducePartitionResult], _ context: RequestContext, image: MetadataImage
     ) -> ProduceResponse {
@@ -155,13 +163,20 @@ private struct FlattenedProduceRequest {
         let version = context.version
         var leaders = LeaderEndpoints(image: image, listener: context.listener.name)
         var position = 0
-        for topic in request.topicData {
+        for topic in request.topicData where !topic.partitionData.isEmpty {
             var entry = ProduceResponse.TopicProduceResponse()
             entry.name = topic.name
             entry.topicID = topic.topicID
             entry.partitionResponses.reserveCapacity(topic.partitionData.count)
             for partition in topic.partitionData {
-                let outcome = outcomes[position]
+                var outcome = outcomes[position]
+                if outcome.error == .notLeaderOrFollower || outcome.error == .invalidRequiredAcks,
+                    !Self.isOneBatch(partition.records ?? .empty)
+                {
+                    // Kafka checks the number of batches first.
+                    outcome = .failure(
+                        .invalidRecord, "A partition must have exactly one record batch.")
+                }
                 entry.partitionResponses.append(.init(partition.index, outcome, version))
                 if outcome.error != .none, entry.name.isEmpty {
                     // Set the topic name, so that the server log can show the name with the error. The client does not

@@ -56,7 +56,9 @@ enum ListOffsetsHandler {
         { lookup in
             PartitionLookupResult(
                 index: lookup.index,
-                error: lookup.isDuplicate ? .invalidRequest : .unknownTopicOrPartition)
+                error: lookup.isDuplicate
+                    ? .invalidRequest
+                    : (lookup.isSupported ? .unknownTopicOrPartition : .unsupportedVersion))
         } asyncHandler: { replicaManager, key, lookup, reply in
             OffsetLookup.resolve(replicaManager, key, lookup, reply: reply)
         } finish: { results in
@@ -123,6 +125,7 @@ enum ListOffsetsHandler {
             }
             response.topics.append(entry)
         }
+        response.topics = response.topics.partitionMap(\.name, \.partitions, \.partitionIndex)
         return response
     }
 }

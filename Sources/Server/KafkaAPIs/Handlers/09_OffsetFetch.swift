@@ -78,7 +78,8 @@ struct GroupOffsetFetchRequest: Sendable {
     }
 
     let group: Identifier
-    let member: MemberIdentity
+    /// The member that sends the request, or nil for a client that is not a member.
+    let member: MemberIdentity?
     /// The requested topics. Nil selects all committed offsets of the group.
     let topics: [Topic]?
     /// If true, a partition with a pending transactional offset commit returns UNSTABLE_OFFSET_COMMIT (KIP-447).
@@ -93,7 +94,7 @@ struct GroupOffsetFetchRequest: Sendable {
         self.access = access
         requiresStable = wire.requireStable
         group = wire.groupID
-        member = MemberIdentity("")
+        member = nil
         topics = wire.topics?.map { topic in
             Topic(
                 name: topic.name, id: image.topicID(named: topic.name) ?? .zero,
@@ -112,7 +113,9 @@ struct GroupOffsetFetchRequest: Sendable {
         self.requiresStable = requiresStable
         let usesIDs = version >= OffsetFetchHandler.topicIDsFrom
         group = wire.groupID
-        member = MemberIdentity(wire.memberID ?? "", generation: wire.memberEpoch)
+        member =
+            wire.memberID == nil && wire.memberEpoch < 0
+            ? nil : MemberIdentity(wire.memberID ?? "", generation: wire.memberEpoch)
         topics = wire.topics?.map { topic in
             guard usesIDs else {
                 return Topic(
@@ -211,7 +214,9 @@ extension GroupCoordinator {
     private func fetchError(_ request: GroupOffsetFetchRequest) -> ErrorCode? {
         // `whenLeaseIsValid` has confirmed the leadership as of the request's arrival. It may have ended since.
         guard rejection == nil else { return .notCoordinator }
-        return stateMachine.validationError(ofFetch: request.member, in: request.group)
+        return request.member.flatMap {
+            stateMachine.validationError(ofFetch: $0, in: request.group)
+        }
     }
 
     private func allOffsets(_ request: GroupOffsetFetchRequest) -> [GroupOffsetFetchResult.Topic] {

@@ -35,7 +35,7 @@ enum JoinGroupHandler {
             response.errorCode = joined.error
             response.generationID = joined.generation
             response.protocolType = joined.protocolType
-            if let name = joined.protocolName { response.protocolName = name }
+            if let name = joined.protocolName, !name.isEmpty { response.protocolName = name }
             response.leader = joined.leader
             response.skipAssignment = joined.skipsAssignment
             response.memberID = joined.memberID

@@ -69,6 +69,7 @@ enum DeleteTopicsHandler {
         } completion: { outcome in
             var response = DeleteTopicsResponse(throttleTimeMs: quota.throttleTimeMs)
             var results = outcome.value?.makeIterator()
+            var answered: Set<TopicSelector?> = []
             for state in states {
                 if selector(state) == nil {
                     response.responses.append(
@@ -76,6 +77,8 @@ enum DeleteTopicsHandler {
                             state,
                             ControllerError(.invalidRequest, "Specify either a name or an ID.")))
                 } else if let result = results?.next() {
+                    // As in Kafka, a topic that the request lists twice has one result.
+                    guard answered.insert(selector(state)).inserted else { continue }
                     response.responses.append(makeEntry(result))
                 } else {
                     let cause = outcome.rejection ?? ControllerError(.unknownServerError)

@@ -62,7 +62,7 @@ enum AddPartitionsToTxnHandler {
                 == nil
                 ? .unknownTopicOrPartition : .none
         }
-        guard wire.verifyOnly || errors.allSatisfy({ $0 == .none }) else {
+        guard errors.allSatisfy({ $0 == .none }) else {
             completion(errors.map { $0 == .none ? .operationNotAttempted : $0 })
             return
         }

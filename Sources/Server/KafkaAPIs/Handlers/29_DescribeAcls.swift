@@ -18,7 +18,8 @@ enum DescribeAclsHandler {
             return
         }
         guard let filter = AclBindingFilter(request) else {
-            context.respond(errorResponse(.invalidRequest, AclBindingFilter.unknownCodeMessage))
+            // A filter with a code of a later Kafka release matches no ACL.
+            context.respond(DescribeAclsResponse(errorMessage: nil, resources: []))
             return
         }
         scope.respondFromImage { response(filter, $0) }

@@ -23,6 +23,15 @@ enum CreateAclsHandler {
             respond(request.creations.map { _ in error })
             return
         }
+        guard !request.creations.contains(where: \.hasFilterCode) else {
+            // Kafka fails the whole request with this code.
+            let error = ControllerError(
+                .unknownServerError,
+                "No ACL was created, because an ACL has the code ANY or MATCH. Only a filter may have these codes."
+            )
+            respond(request.creations.map { _ in error })
+            return
+        }
         let rules = request.creations.map { AclBinding($0) }
         driver.execute { controller, _ throws(ControllerError) in
             try controller.createAcls(rules.compactMap { $0 })
@@ -36,6 +45,14 @@ enum CreateAclsHandler {
                     return outcome.rejection ?? errors?.next() ?? nil
                 })
         }
+    }
+}
+
+extension CreateAclsRequest.AclCreation {
+    fileprivate var hasFilterCode: Bool {
+        resourceType == AclResourceType.any.rawValue || operation == AclOperation.any.rawValue
+            || permissionType == AclPermissionType.any.rawValue
+            || [PatternType.any, .match].map(\.rawValue).contains(resourcePatternType)
     }
 }
 

@@ -46,6 +46,16 @@ enum DescribeConfigsHandler {
         let request: DescribeConfigsRequest = try scope.request()
         let context = scope.context
         let shard = scope.shard
+        guard !request.hasUnknownResourceType else {
+            var response = DescribeConfigsResponse()
+            response.results = request.resources.map {
+                .init(
+                    errorCode: .invalidRequest,
+                    errorMessage: "The request has a resource of an unknown type.",
+                    resourceType: $0.resourceType, resourceName: $0.resourceName)
+            }
+            return context.respond(response)
+        }
         switch context.listener.kind {
         case .broker:
             context.respond(response(to: request, NodeConfigView(shard)))

@@ -62,7 +62,8 @@ enum AlterReplicaLogDirsHandler {
                 }
             }
         }
-        PartitionQuery.run(on: shard.replicaManager, items) { move in
+        // As in Kafka, the last directory counts for a partition that the request lists twice.
+        PartitionQuery.run(on: shard.replicaManager, items.lastOfEach(\.query.name)) { move in
             if let error = move.requestError { return (move.name, error) }
             setPreferredLogDirectory(move, in: shard.replicaManager.storage)
             return (move.name, .unknownTopicOrPartition)
@@ -88,14 +89,13 @@ enum AlterReplicaLogDirsHandler {
     private static func response(
         _ results: [(name: TopicPartition, error: ErrorCode)]
     ) -> AlterReplicaLogDirsResponse {
-        AlterReplicaLogDirsResponse(
-            results: results.chunked { $0.name.topic == $1.name.topic }.map { chunk in
-                .init(
-                    topicName: chunk[chunk.startIndex].name.topic,
-                    partitions: chunk.map {
-                        .init(partitionIndex: $0.name.partition, errorCode: $0.error)
-                    })
-            })
+        let topics = results.map {
+            AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult(
+                topicName: $0.name.topic,
+                partitions: [.init(partitionIndex: $0.name.partition, errorCode: $0.error)])
+        }
+        return AlterReplicaLogDirsResponse(
+            results: topics.partitionMap(\.topicName, \.partitions, \.partitionIndex))
     }
 }
 

@@ -44,6 +44,7 @@ enum CreatePartitionsHandler {
             switch outcome {
             case .success(let results):
                 response.results = results.map { result($0.name, $0.outcome.rejection) }
+                    .lastOfEach(\.name)
             case .failure(let error):
                 response.results = topics.map { result($0.topic, error) }
             }

@@ -28,7 +28,7 @@ enum ElectLeadersHandler {
         driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
             controller.electLeaders(of: partitions, isUnclean: kind == unclean)
         } completion: { outcome in
-            completion(ElectLeadersResponse.make(outcome, requested: partitions, version))
+            completion(ElectLeadersResponse.make(outcome, to: request, version))
         }
     }
 }

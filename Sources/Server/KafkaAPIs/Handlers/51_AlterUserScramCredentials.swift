@@ -61,8 +61,10 @@ enum AlterUserScramCredentialsHandler {
             var record = UserScramCredentialRecord(
                 name: credential.name, mechanism: credential.mechanism,
                 salt: credential.salt.detached(), iterations: credential.iterations)
-            // An unknown mechanism gets no keys here. The controller rejects it.
-            if let mechanism = ScramMechanism(rawValue: credential.mechanism) {
+            // An unknown mechanism or an empty password gets no keys here. The controller rejects both.
+            if let mechanism = ScramMechanism(rawValue: credential.mechanism),
+                !credential.saltedPassword.isEmpty
+            {
                 let keys = try mechanism.keys(ofSaltedPassword: credential.saltedPassword)
                 record.storedKey = keys.storedKey
                 record.serverKey = keys.serverKey

@@ -78,8 +78,11 @@ enum DescribeQuorumHandler {
         let partition = DescribeQuorumResponse.PartitionData(
             leaderID: quorum.leader.rawValue, leaderEpoch: quorum.term.rawValue,
             highWatermark: quorum.highWatermark.rawValue,
-            currentVoters: quorum.voters.map { replica($0, version) },
-            observers: quorum.observers.map { replica($0, version) })
+            // A voter has the directory ID of the voter set, which a static quorum lacks.
+            currentVoters: zip(quorum.voters, quorum.nodes.voters).map {
+                replica($0, in: $1.key.directoryID, version)
+            },
+            observers: quorum.observers.map { replica($0, in: $0.key.directoryID, version) })
         let topic = DescribeQuorumResponse.TopicData(
             topicName: QuorumProtocol.topic, partitions: [partition])
         var response = DescribeQuorumResponse(topics: [topic])
@@ -95,11 +98,11 @@ enum DescribeQuorumHandler {
     }
 
     private static func replica(
-        _ replica: QuorumDescription.Replica, _ version: Int16
+        _ replica: QuorumDescription.Replica, in directory: DirectoryID, _ version: Int16
     ) -> DescribeQuorumResponse.ReplicaState {
         DescribeQuorumResponse.ReplicaState(
             replicaID: replica.key.id.rawValue,
-            replicaDirectoryID: version >= 2 ? replica.key.directoryID.uuid : .zero,
+            replicaDirectoryID: version >= 2 ? directory.uuid : .zero,
             logEndOffset: replica.logEnd.rawValue, lastFetchTimestamp: replica.lastFetch.rawValue,
             lastCaughtUpTimestamp: replica.lastCaughtUp.rawValue)
     }

@@ -1,6 +1,7 @@
 internal import Controller
 internal import KRaftServer
 internal import Model
+internal import RequestDispatch
 internal import WireMessages
 
 /// The handler for UpdateFeatures (v0 to v2), which changes finalized feature levels (KIP-584). It runs on the active
@@ -17,7 +18,8 @@ enum UpdateFeaturesHandler {
         _ request: UpdateFeaturesRequest, version: Int16, _ driver: ControllerDriver,
         completion: @escaping (UpdateFeaturesResponse) -> Void
     ) {
-        let updates = request.featureUpdates.map { update(of: $0, version) }
+        // As in Kafka, the last update counts for a feature that the request lists twice.
+        let updates = request.featureUpdates.lastOfEach(\.feature).map { update(of: $0, version) }
         let quorum = driver.quorumMembership
         let timeout = Duration(timeoutMs: request.timeoutMs)
         driver.execute(commitTimeout: timeout) { (controller, _) throws(ControllerError) in

@@ -67,7 +67,7 @@ enum ListTransactionsHandler {
                     try TopicPattern.compile(pattern).matching(names).map(Identifier.init))
                 response.transactionStates.removeAll { !found.contains($0.transactionalID) }
             } catch {
-                response.transactionStates = []
+                response = ListTransactionsResponse()
                 response.errorCode = .invalidRegularExpression
             }
             context.respond(response)

@@ -30,29 +30,26 @@ enum ConsumerGroupHeartbeatHandler {
         let request = ConsumerHeartbeat(
             wire, from: GroupClientInfo(of: scope),
             generatesMemberID: context.version >= clientGeneratedIDFrom)
+        let settings = shard.context.brokerSettings
         shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
-            context.respond(Response(reply: .error(error)))
+            // As in Kafka, any broker rejects an invalid request.
+            let invalid = request.validationError(
+                assignors: GroupSettings(settings).consumer.assignors)
+            context.respond(Response(reply: invalid.map { .heartbeat($0) } ?? .error(error)))
         } _: { coordinator in
             coordinator.recordHeartbeat(
                 from: context.principal, in: request.groupID,
                 subscribing: request.pattern?.isEmpty == false)
-            guard let pattern = request.pattern, !pattern.isEmpty else {
+            guard let pattern = request.pattern, !pattern.isEmpty, request.epoch >= 0 else {
                 processHeartbeat(coordinator, request, context)
                 return
             }
             coordinator.validateRegex(pattern, in: request.groupID) { error in
                 context.respond(Response(reply: .error(error)))
             } _: { coordinator, syntaxError in
-                guard let syntaxError else {
-                    processHeartbeat(coordinator, request, context)
-                    return
-                }
-                context.respond(
-                    Response(
-                        reply: .error(
-                            .invalidRegularExpression,
-                            "SubscribedTopicRegex is not a valid regular expression: \(syntaxError)."
-                        )))
+                var checked = request
+                checked.patternSyntaxError = syntaxError.map { "\($0)" }
+                processHeartbeat(coordinator, checked, context)
             }
         }
     }

@@ -25,6 +25,10 @@ enum ShareGroupHeartbeatHandler {
         request.client = GroupClientInfo(of: scope)
         request.rackID = wire.rackID
         request.topics = wire.subscribedTopicNames
+        // As in Kafka, any broker rejects an invalid request.
+        if let reply = request.validationError {
+            return context.respond(Response(reply: .heartbeat(reply)))
+        }
         let heartbeat = request
         scope.submit(toGroup: heartbeat.groupID) { reply in
             Response(reply: reply)

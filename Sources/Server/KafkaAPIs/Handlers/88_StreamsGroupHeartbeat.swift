@@ -29,7 +29,7 @@ enum StreamsGroupHeartbeatHandler {
             wire, version: context.version, from: GroupClientInfo(of: scope))
         let access = scope.access
         scope.shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
-            context.respond(response(.error(error)))
+            context.respond(response(request.validationReply ?? .error(error)))
         } _: { coordinator in
             // Statuses and endpoints name topics of the stored topology, which the request need not contain.
             guard

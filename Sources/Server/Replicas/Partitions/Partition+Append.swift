@@ -146,7 +146,7 @@ extension Partition {
         }
         let bytes = RecordBatchBuilder.endTransaction(
             end.marker, producerID: end.producerID, producerEpoch: end.producerEpoch,
-            timestamp: context.loop.wallTime)
+            timestamp: context.loop.wallTime, timestampType: settings.timestampType)
         let batch: RecordBatchView
         do throws(RecordBatchError) {
             batch = try RecordBatchView(bytes, at: 0)

@@ -57,6 +57,8 @@ package struct TopicSettings: Sendable {
         validation = BatchValidationConfig(of: topic)
     }
 
+    var timestampType: TimestampType { validation.timestampType }
+
     /// Returns the batch validation rules for a Produce request of `version`.
     package func validation(produceVersion version: Int16) -> BatchValidationConfig {
         var rules = validation

@@ -51,6 +51,11 @@ package enum OffsetLookup {
             self.reader = reader
             self.version = version
         }
+
+        /// False if the timestamp selects a special offset that the request's version does not have.
+        package var isSupported: Bool {
+            SpecialTimestamp.firstVersion(of: timestamp).map { version >= $0 } ?? false
+        }
     }
 
     /// The maximum number of timestamp searches in large batches that one event loop may queue on background threads.
@@ -168,9 +173,7 @@ package enum OffsetLookup {
         large: inout BatchTimestampSearch?
     ) -> PartitionLookupResult {
         var lookupResult = PartitionLookupResult(index: lookup.index)
-        guard let first = SpecialTimestamp.firstVersion(of: lookup.timestamp),
-            lookup.version >= first
-        else {
+        guard lookup.isSupported else {
             lookupResult.error = .unsupportedVersion
             return lookupResult
         }

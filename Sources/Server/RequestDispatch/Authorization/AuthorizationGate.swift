@@ -64,6 +64,16 @@ struct AuthorizationGate: Sendable {
         }
     }
 
+    /// Returns a gate that skips this gate for a request that the handler rejects as a whole.
+    func unless<Request: RequestMessage>(
+        _ type: Request.Type, _ isRejected: @escaping @Sendable (Request) -> Bool
+    ) -> AuthorizationGate {
+        AuthorizationGate { (scope, access) throws(DecodeError) in
+            if isRejected(try scope.request()) { return scope }
+            return try authorize(scope, access)
+        }
+    }
+
     /// Returns a gate that authorizes each element of a list. It removes the unauthorized elements from
     /// the request and appends an error result for each to the response.
     ///

@@ -1,5 +1,8 @@
+internal import Bytes
+internal import Controller
 internal import Metadata
 internal import Model
+internal import Records
 internal import Replicas
 internal import RequestPipeline
 internal import ServerCore
@@ -11,9 +14,9 @@ extension AuthorizationGate {
     /// The authorization gates of the APIs that read and write records.
     static let records: [ApiKey: AuthorizationGate] = [
         .produce: .checking(ProduceRequest.self) { request, scope, access in
-            let id = request.transactionalID
+            let id = request.transactionalID.flatMap { request.hasTransactionalBatch ? $0 : nil }
             guard id.map({ access.authorize(.write, .transactionalID, $0) }) ?? true else {
-                let denied = request.topicData
+                let denied = request.topicData.filter { !$0.partitionData.isEmpty }
                 request.topicData = []
                 return .partiallyDenied {
                     $0.responses += denied.map {
@@ -23,7 +26,7 @@ extension AuthorizationGate {
             }
             let denied = request.topicData.extractDenied {
                 access.authorize(.write, topic: $0.name, $0.topicID, scope)
-            }
+            }.filter { !$0.partitionData.isEmpty }
             guard !denied.isEmpty else { return .allowed }
             return .partiallyDenied {
                 $0.responses += denied.map { .init($0, deniedWith: .topicAuthorizationFailed) }
@@ -89,7 +92,11 @@ extension AuthorizationGate {
             }),
         .describeProducers: .perEntry(
             DescribeProducersRequest.self, \.topics, \.topics,
-            allowIf: { $2.authorize(.read, .topic, $0.name) },
+            // The handler rejects an invalid name, which Kafka checks first.
+            allowIf: {
+                TopicNameValidator.validationError(in: $0.name) != nil
+                    || $2.authorize(.read, .topic, $0.name)
+            },
             else: { topic in
                 .init(
                     name: topic.name,
@@ -150,6 +157,14 @@ extension RequestScope {
     fileprivate var identifiesTopicsByID: Bool {
         let firstVersions: [ApiKey: Int16] = [.produce: 13, .offsetCommit: 10, .txnOffsetCommit: 6]
         return firstVersions[context.header.apiKey].map { context.version >= $0 } ?? false
+    }
+}
+
+extension ProduceRequest {
+    fileprivate var hasTransactionalBatch: Bool {
+        topicData.lazy.flatMap(\.partitionData).contains {
+            RecordBatchHeader.idempotentHeader($0.records ?? .empty)?.isTransactional == true
+        }
     }
 }
 

@@ -5,7 +5,7 @@ internal import Model
 internal import RequestPipeline
 internal import ServerCore
 internal import Wire
-internal import WireMessages
+package import WireMessages
 
 /// The ACLs that each API requires, following Kafka's table of operations and resources. A broker does not authorize
 /// requests that it forwards. The controller authorizes them as the original client.
@@ -167,7 +167,8 @@ extension AuthorizationGate {
                     errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType),
                     errorMessage: nil,
                     resourceType: $0.resourceType, resourceName: $0.resourceName)
-            }),
+            }
+        ).unless(DescribeConfigsRequest.self) { $0.hasUnknownResourceType },
         .alterConfigs: .perEntry(
             AlterConfigsRequest.self, \.resources, \.responses,
             allowIf: { resource, _, access in
@@ -177,23 +178,28 @@ extension AuthorizationGate {
             },
             else: {
                 .init(
-                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType),
+                    errorCode: $0.denial,
                     errorMessage: $0.configuresBalancer ? balancerDenial : nil,
                     resourceType: $0.resourceType, resourceName: $0.resourceName)
             }),
-        .incrementalAlterConfigs: .perEntry(
-            IncrementalAlterConfigsRequest.self, \.resources, \.responses,
-            allowIf: { resource, _, access in
+        .incrementalAlterConfigs: .checking(IncrementalAlterConfigsRequest.self) {
+            request, _, access in
+            let denied = request.resources.extractDenied { resource in
                 access.authorize(
                     .alterConfigs, ofKind: resource.resourceType, resource.resourceName)
                     && (!resource.configuresBalancer || access.authorize(.alter))
-            },
-            else: {
-                .init(
-                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType),
-                    errorMessage: $0.configuresBalancer ? balancerDenial : nil,
-                    resourceType: $0.resourceType, resourceName: $0.resourceName)
-            }),
+            }
+            guard !denied.isEmpty else { return .allowed }
+            let counts = Dictionary(denied.map { ($0.key, 1) }, uniquingKeysWith: +)
+            return .partiallyDenied { response in
+                response.responses += denied.map {
+                    .init(
+                        errorCode: counts[$0.key] == 1 ? $0.denial : .invalidRequest,
+                        errorMessage: $0.configuresBalancer ? balancerDenial : nil,
+                        resourceType: $0.resourceType, resourceName: $0.resourceName)
+                }
+            }
+        },
         .listConfigResources: .cluster(
             ListConfigResourcesRequest.self, .describeConfigs, \.errorCode),
         .describeClientQuotas: .checking(DescribeClientQuotasRequest.self) { _, _, access in
@@ -256,9 +262,42 @@ extension RequestAuthorizer {
         default: .clusterAuthorizationFailed
         }
     }
+
+    /// Returns the error for a denied change of configs. Kafka reports a malformed change before it authorizes it.
+    fileprivate static func denial(ofKind kind: Int8, names: [String], setsNull: Bool) -> ErrorCode
+    {
+        let isMalformed =
+            !ConfigResourceKind(rawValue: kind).isKnownToClients || setsNull
+            || Set(names).count < names.count
+        return isMalformed ? .invalidRequest : authorizationError(ofKind: kind)
+    }
+}
+
+extension ConfigResourceKind {
+    fileprivate var isKnownToClients: Bool {
+        [.topic, .broker, .brokerLogger, .clientMetrics, .group].contains(self)
+    }
+}
+
+extension DescribeConfigsRequest {
+    /// True if a resource has an unknown type. All resources of such a request fail with INVALID_REQUEST.
+    package var hasUnknownResourceType: Bool {
+        resources.contains { !ConfigResourceKind(rawValue: $0.resourceType).isKnownToClients }
+    }
 }
 
 extension IncrementalAlterConfigsRequest.AlterConfigsResource {
+    fileprivate var key: ConfigResource {
+        ConfigResource(ConfigResourceKind(rawValue: resourceType), resourceName)
+    }
+
+    fileprivate var denial: ErrorCode {
+        let delete: Int8 = 1
+        return RequestAuthorizer.denial(
+            ofKind: resourceType, names: configs.map(\.name),
+            setsNull: configs.contains { $0.value == nil && $0.configOperation != delete })
+    }
+
     fileprivate var configuresBalancer: Bool {
         resourceType == ConfigResourceKind.broker.rawValue
             && configs.contains { BalancerRequests.isBalancerConfig($0.name) }
@@ -266,6 +305,12 @@ extension IncrementalAlterConfigsRequest.AlterConfigsResource {
 }
 
 extension AlterConfigsRequest.AlterConfigsResource {
+    fileprivate var denial: ErrorCode {
+        RequestAuthorizer.denial(
+            ofKind: resourceType, names: configs.map(\.name),
+            setsNull: configs.contains { $0.value == nil })
+    }
+
     /// The controller ignores `balancer.state` in this request, and keeps the balancer's configs that it omits.
     fileprivate var configuresBalancer: Bool {
         resourceType == ConfigResourceKind.broker.rawValue

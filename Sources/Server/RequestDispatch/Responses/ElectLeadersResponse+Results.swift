@@ -1,43 +1,46 @@
 package import Controller
-package import Model
+internal import Model
 package import WireMessages
 
 extension ElectLeadersResponse {
     /// The response to a client without ALTER on the cluster. Version 0 has error codes only for partitions.
     static func unauthorized(_ request: ElectLeadersRequest, version: Int16) -> ElectLeadersResponse
     {
-        let partitions = request.topicPartitions?.flatMap { topic in
-            topic.partitions.map { TopicPartition(topic.topic, $0) }
-        }
-        return make(
-            .failure(ControllerError(.clusterAuthorizationFailed)), requested: partitions, version)
+        make(.failure(ControllerError(.clusterAuthorizationFailed)), to: request, version)
     }
 
-    /// Returns the response for the outcome of an election.
+    /// Returns the response for the outcome of an election. It has an entry for each topic entry of the request.
     package static func make(
-        _ outcome: Result<[ElectionResult], ControllerError>, requested: [TopicPartition]?,
+        _ outcome: Result<[ElectionResult], ControllerError>, to request: ElectLeadersRequest,
         _ version: Int16
     ) -> ElectLeadersResponse {
+        func entry(_ partition: Int32, _ error: ControllerError?) -> PartitionResult {
+            PartitionResult(
+                partitionID: partition, errorCode: error?.code ?? .none,
+                errorMessage: error?.message)
+        }
         var response = ElectLeadersResponse()
-        let results: [ElectionResult]
+        var results: [ElectionResult] = []
+        var failure: ControllerError?
         switch outcome {
         case .success(let elected): results = elected
         case .failure(let error):
             if version >= 1 { response.errorCode = error.code }
-            results = (requested ?? []).map { ElectionResult(partition: $0, error: error) }
+            failure = error
         }
-        var positions: [Identifier: Int] = [:]
-        for result in results {
-            let entry = ElectLeadersResponse.PartitionResult(
-                partitionID: result.partition.partition, errorCode: result.error?.code ?? .none,
-                errorMessage: result.error?.message)
-            if let known = positions[result.partition.topic] {
-                response.replicaElectionResults[known].partitionResult.append(entry)
-            } else {
-                positions[result.partition.topic] = response.replicaElectionResults.count
-                response.replicaElectionResults.append(
-                    .init(topic: result.partition.topic, partitionResult: [entry]))
-            }
+        guard let requested = request.topicPartitions else {
+            response.replicaElectionResults = results.map {
+                ReplicaElectionResult(
+                    topic: $0.partition.topic,
+                    partitionResult: [entry($0.partition.partition, $0.error)])
+            }.partitionMap(\.topic, \.partitionResult, \.partitionID)
+            return response
+        }
+        var next = results.makeIterator()
+        response.replicaElectionResults = requested.map { topic in
+            ReplicaElectionResult(
+                topic: topic.topic,
+                partitionResult: topic.partitions.map { entry($0, failure ?? next.next()?.error) })
         }
         return response
     }

@@ -194,7 +194,8 @@ struct ClassicGroup: Sendable {
         case .nothing: break
         case .join(let ticket):
             awaitingJoin -= 1
-            context.reply(ticket, .joined(.failure(error, member.id)))
+            context.reply(
+                ticket, .joined(.failure(error, error == .unknownMemberId ? "" : member.id)))
         case .sync(let ticket):
             context.reply(ticket, .synced(SyncReply(error: error)))
             // Restart the session, because its timeout was not enforced while the member waited.

@@ -57,7 +57,14 @@ struct ConsumerGroup: ReconcilingGroup {
     var state: String {
         if members.isEmpty { return "Empty" }
         if epoch > targetEpoch { return "Assigning" }
-        return members.allSatisfy { isReconciled($0.value) } ? "Stable" : "Reconciling"
+        // As in Kafka, a group is not stable while a static member is away.
+        let isStable = members.allSatisfy { isReconciled($0.value) && !$0.value.hasLeftTemporarily }
+        return isStable ? "Stable" : "Reconciling"
+    }
+
+    /// True if no member that is present has to change its assignment.
+    var isRebalanced: Bool {
+        members.isEmpty || epoch <= targetEpoch && members.allSatisfy { isReconciled($0.value) }
     }
 
     /// Returns true if a heartbeat can skip reconciliation, because its sender is stable at the current group epoch.
@@ -70,6 +77,10 @@ struct ConsumerGroup: ReconcilingGroup {
             $0.isStable(at: epoch, as: client, instance)
         } ?? false
     }
+
+    /// True if all members use the classic protocol. Their heartbeats neither bump the group epoch nor compute a target
+    /// assignment, so the coordinator must do that itself.
+    var hasOnlyClassicMembers: Bool { classicCount > 0 && classicCount == members.count }
 
     func owner(of key: PartitionKey) -> Identifier? { owners[key] }
 

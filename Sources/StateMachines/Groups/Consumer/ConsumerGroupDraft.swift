@@ -22,14 +22,15 @@ extension ConsumerGroupDraft {
         }
     }
 
-    /// Bumps the group epoch after members were removed. As in Kafka, the next heartbeat of the consumer protocol
-    /// computes the target assignment if it can do so without a delay.
-    mutating func bumpEpochAfterRemoval(_ image: MetadataImage, _ context: inout GroupEventContext)
-    {
+    /// Bumps the group epoch outside a heartbeat, for example after members were removed. As in Kafka, the next
+    /// heartbeat computes the target assignment if it can do so without a delay.
+    mutating func bumpEpochBetweenHeartbeats(
+        _ image: MetadataImage, _ context: inout GroupEventContext
+    ) {
         addNextEpoch(image)
+        guard !group.members.isEmpty else { return }
         let isLeftToHeartbeat =
-            group.members.contains { $0.value.classic == nil && !$0.value.hasLeftTemporarily }
-            && group.timeUntilNextAssignment(image, context) == .zero
+            !group.hasOnlyClassicMembers && group.timeUntilNextAssignment(image, context) == .zero
             && !group.isOffloaded(image, context.settings.consumer)
         if !isLeftToHeartbeat { updateTargetAssignmentIfDue(image, &context) }
     }

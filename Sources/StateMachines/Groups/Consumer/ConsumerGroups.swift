@@ -31,13 +31,15 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
     mutating func completeRebalance(
         _ group: ConsumerGroup, _ last: Identifier, _ context: GroupEventContext
     ) -> RebalanceSummary? {
-        guard open.isOpen(group.id), ["Stable", "Empty"].contains(group.state) else { return nil }
+        guard open.isOpen(group.id), group.isRebalanced else { return nil }
         return open.completeRebalance(
             group.id, generation: group.epoch, members: group.members.count, last, context)
     }
 
     /// Marks the group's topic metadata as stale, so that the next heartbeat bumps the group epoch.
     mutating func markStale(_ group: Identifier) { stale.insert(group) }
+
+    mutating func markCurrent(_ group: Identifier) { stale.remove(group) }
 
     /// Marks a group's regex resolution as in flight. If a resolution is already in flight, queues another one and
     /// returns false.

@@ -13,6 +13,8 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
     public var topics: [Identifier]?
     /// The regex subscription. An empty string removes it.
     public var pattern: Identifier?
+    /// The reason why `pattern` is not a valid regular expression, or nil if it is valid.
+    public var patternSyntaxError: String?
     public var assignor: String?
     /// The partitions that the member currently owns.
     public var owned: PartitionSet?
@@ -35,7 +37,7 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
     }
 
     /// Validates the request independently of group state. Returns the error response, or nil if it is valid.
-    func validationError(assignors: [String]) -> ConsumerHeartbeatReply? {
+    public func validationError(assignors: [String]) -> ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
         if memberID.isEmpty, !isJoining || generatesMemberID {

@@ -22,7 +22,7 @@ public struct ShareHeartbeat: Equatable, Sendable {
     var isFull: Bool { isJoining || topics != nil }
 
     /// The error response if the request is invalid regardless of group state; otherwise nil.
-    var validationError: ConsumerHeartbeatReply? {
+    public var validationError: ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if memberID.isEmpty { return invalid("MemberId can't be empty.") }
         if memberID.utf8.count > Self.memberIDBytesMax {

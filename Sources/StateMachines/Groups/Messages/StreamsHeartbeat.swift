@@ -49,6 +49,9 @@ public struct StreamsHeartbeat: Equatable, Sendable {
 
     var isJoining: Bool { epoch == 0 }
 
+    /// The response to a request that is invalid regardless of group state. As in Kafka, any broker sends it.
+    public var validationReply: GroupReply? { validationError.map { .error($0.code, $0.message) } }
+
     /// The error if the request is invalid regardless of group state; otherwise nil.
     var validationError: GroupRequestError? {
         func invalid(_ text: String) -> GroupRequestError {

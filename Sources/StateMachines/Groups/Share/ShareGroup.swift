@@ -14,8 +14,8 @@ internal import Model
 struct ShareGroup: ModernGroup {
     let id: Identifier
     var epoch: Int32 = 0
-    /// The hash of the assignable partitions at this epoch.
-    var assignableHash: Int64 = 0
+    /// The hash of the subscribed topics' metadata at this epoch.
+    var metadataHash: Int64 = 0
     var members = PersistentMap<Identifier, ShareMember>()
     var targetEpoch: Int32 = 0
     /// The time at which the target assignment was computed.
@@ -55,17 +55,23 @@ struct ShareGroup: ModernGroup {
         return missing
     }
 
-    /// Returns an FNV-1a hash of the topic IDs and partition numbers in `assignable`.
-    func hash(of assignable: PartitionSet) -> Int64 {
+    /// Returns an FNV-1a hash of the subscribed topics' IDs and partition counts.
+    func hash(of image: MetadataImage) -> Int64 {
         var hash = FNV1a()
-        for topic in assignable.sortedByTopic {
+        for topic in subscribedTopics.compactMap({ image.topic(named: $0) }) {
             hash.combine(topic.id.uuid.high)
             hash.combine(topic.id.uuid.low)
-            for partition in topic.partitions {
-                hash.combine(UInt64(UInt32(bitPattern: partition)))
-            }
+            hash.combine(UInt64(topic.partitionCount))
         }
         return Int64(bitPattern: hash.value)
+    }
+
+    /// Returns true if the subscribed topics have changed since the epoch was bumped, or if the current target
+    /// assignment lacks partitions whose share state has been initialized since.
+    func needsNewEpoch(_ image: MetadataImage) -> Bool {
+        guard hash(of: image) == metadataHash else { return true }
+        return epoch == targetEpoch
+            && !target.values.reduce(assignable(in: image)) { $0.subtracting($1) }.isEmpty
     }
 
     /// Returns a copy of the member with the target epoch and target assignment. Topics that the member no longer
@@ -91,7 +97,7 @@ struct ShareGroup: ModernGroup {
         switch record {
         case .group(_, let value):
             epoch = value?.epoch ?? epoch
-            assignableHash = value?.metadataHash ?? assignableHash
+            metadataHash = value?.metadataHash ?? metadataHash
         case .member(let key, let value):
             members[key.memberID] = value.map { stored in
                 var member = members[key.memberID] ?? ShareMember(id: key.memberID)

@@ -6,21 +6,12 @@ typealias ShareGroupDraft = GroupDraft<ShareGroup>
 
 /// Epoch and target assignment changes of a share group.
 extension ShareGroupDraft {
-    /// Bumps the group epoch after a change of members, subscriptions or assignable partitions. The new target
-    /// assignment is computed once the assignment interval has elapsed.
-    mutating func bumpEpoch(_ image: MetadataImage, _ context: inout GroupEventContext) {
+    /// Bumps the group epoch after a change of members, subscriptions, topics or assignable partitions.
+    mutating func bumpEpoch(_ image: MetadataImage) {
         let epoch = group.epoch == .max ? 1 : group.epoch + 1
-        let hash = group.hash(of: group.assignable(in: image))
-        add(ShareGroupRecordFactory.groupEpochRecord(group.id, epoch: epoch, hash: hash))
-        updateTargetAssignmentIfDue(image, &context)
-    }
-
-    /// Bumps the group epoch if the group has members and its assignable partitions have changed.
-    mutating func bumpEpochIfChanged(_ image: MetadataImage, _ context: inout GroupEventContext) {
-        guard !group.members.isEmpty,
-            group.hash(of: group.assignable(in: image)) != group.assignableHash
-        else { return }
-        bumpEpoch(image, &context)
+        add(
+            ShareGroupRecordFactory.groupEpochRecord(
+                group.id, epoch: epoch, hash: group.hash(of: image)))
     }
 
     /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not

@@ -6,7 +6,7 @@ internal import Model
 struct ShareGroups: ModernGroupTable, Sendable {
     private(set) var groups: [Identifier: ShareGroup] = [:]
     var sessions = MemberSessionTracker()
-    /// Groups whose assignable partitions changed and whose epoch bump has not been written yet.
+    /// The groups whose topics or share state may have changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
     /// The share coordinator requests in flight, by group.
     private var inFlight: [Identifier: [InFlightRequest]] = [:]
@@ -40,8 +40,16 @@ struct ShareGroups: ModernGroupTable, Sendable {
 
     // MARK: Pending work
 
-    /// Marks the group stale, so that the next heartbeat checks its assignable partitions again.
-    mutating func markStale(_ group: Identifier) { stale.insert(group) }
+    /// Marks the groups that subscribe to any of `topics` as stale, or all groups if `topics` is nil. The next
+    /// heartbeat of a stale group checks whether the group needs a new epoch.
+    mutating func topicsChanged(_ topics: [Identifier]?) {
+        for (id, group) in groups
+        where topics.map({ group.subscribedTopics.contains(where: $0.contains) }) != false {
+            stale.insert(id)
+        }
+    }
+
+    mutating func markCurrent(_ group: Identifier) { stale.remove(group) }
 
     func isMarkedStale(_ group: Identifier) -> Bool { stale.contains(group) }
 
@@ -54,7 +62,7 @@ struct ShareGroups: ModernGroupTable, Sendable {
         if open[draft.id] == nil, draft.epoch != groups[draft.id]?.epoch {
             open[draft.id] = OngoingRebalance(cause, member, context)
         }
-        guard draft.epoch == draft.targetEpoch else { return nil }
+        guard draft.epoch == draft.targetEpoch || draft.members.isEmpty else { return nil }
         return open.removeValue(forKey: draft.id)?.ended(
             at: context.now, generation: draft.epoch, members: draft.members.count)
     }
@@ -109,7 +117,7 @@ struct ShareGroups: ModernGroupTable, Sendable {
             stale.remove(id)
             open[id] = nil
             return
-        case .group: stale.remove(id)
+        case .states: stale.insert(id)
         case .member(let key, nil):
             sessions.remove(GroupMemberKey(group: id, member: key.memberID))
         default: break

@@ -26,13 +26,25 @@ extension StreamsGroupDraft {
         _ plan: ConfiguredTopology, _ image: MetadataImage,
         _ assignmentConfig: StreamsAssignmentConfig
     ) {
-        var next = group
-        // Group epochs start at 2, because members that wait for the first target assignment use epoch 1.
-        next.epoch = group.epoch == .max || group.epoch == 0 ? 2 : group.epoch + 1
+        var next = group.atNextEpoch
         next.metadataHash = group.hash(of: image)
         next.validatedEpoch = plan.validatedEpoch
         next.assignmentConfig = assignmentConfig.stored
         add(StreamsGroupRecordFactory.groupEpochRecord(next))
+    }
+
+    /// Bumps the group epoch after a member was removed. The next heartbeat handles any other change.
+    mutating func bumpEpochAfterRemoval() {
+        add(StreamsGroupRecordFactory.groupEpochRecord(group.atNextEpoch))
+    }
+}
+
+extension StreamsGroup {
+    fileprivate var atNextEpoch: StreamsGroup {
+        var next = self
+        // Group epochs start at 2, because members that wait for the first target assignment use epoch 1.
+        next.epoch = epoch == .max || epoch == 0 ? 2 : epoch + 1
+        return next
     }
 }
 

@@ -11,8 +11,6 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     /// Each group's cached `ConfiguredTopology` for the current metadata, with the time at which it was computed.
     private var configuredTopologies:
         [Identifier: (configuredTopology: ConfiguredTopology, computedAt: Instant)] = [:]
-    /// Groups whose topic metadata has changed since their epoch was last bumped.
-    private var stale: Set<Identifier> = []
     /// The end of each group's initial rebalance delay.
     private var delays: [Identifier: Instant] = [:]
     /// The member that requested an application shutdown, by group. Kept in memory only, because a member that fails
@@ -61,13 +59,12 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         configuredTopologies[group]?.configuredTopology
     }
 
-    /// Discards the group's cached `ConfiguredTopology` after its topics have changed.
-    mutating func invalidateTopology(of group: Identifier) { configuredTopologies[group] = nil }
-
-    /// Marks the group's topic metadata as stale, so that the next heartbeat bumps the group epoch.
-    mutating func markStale(_ group: Identifier) { stale.insert(group) }
-
-    func isMarkedStale(_ group: Identifier) -> Bool { stale.contains(group) }
+    /// Discards the cached topologies that use any of `topics`, or all of them if `topics` is nil.
+    mutating func topicsChanged(_ topics: [Identifier]?) {
+        for (id, group) in groups where topics?.contains(where: group.topics.contains) != false {
+            configuredTopologies[id] = nil
+        }
+    }
 
     /// Starts the group's initial rebalance delay. Returns false if a delay is already running.
     mutating func startInitialDelay(_ group: Identifier, until deadline: Instant) -> Bool {
@@ -184,11 +181,9 @@ struct StreamsGroups: ModernGroupTable, Sendable {
             configuredTopologies[id] = nil
             shutdowns[id] = nil
             progress[id] = nil
-            stale.remove(id)
             open.remove(id)
             inFlightTargets.remove(id)
             return
-        case .group: stale.remove(id)
         case .topology: configuredTopologies[id] = nil
         case .member(let key, nil):
             sessions.remove(GroupMemberKey(group: id, member: key.memberID))

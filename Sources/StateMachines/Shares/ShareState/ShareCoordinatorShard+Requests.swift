@@ -5,13 +5,14 @@ public import Model
 extension ShareCoordinatorShard {
     /// Handles InitializeShareGroupState. Sets the start offset and discards the previous delivery state.
     ///
-    /// - Parameter startOffset: The start offset, or -1 to determine it at the first fetch.
+    /// - Parameter startOffset: The start offset, or -1 to determine it at the first fetch. As in Kafka, any lower
+    ///   offset selects the log start offset.
     public func initialize(
         _ key: ShareStateKey, stateEpoch: Int32, startOffset: Offset, _ ticket: RequestTicket,
         time: Timestamp
     ) -> [ShareStateEffect] {
         let known = entries[key]?.state
-        guard key.isValid, stateEpoch >= 0, Self.startOffsets.contains(startOffset) else {
+        guard key.isValid, stateEpoch >= 0, startOffset <= Self.startOffsets.upperBound else {
             return reject(ticket, .invalidRequest)
         }
         guard stateEpoch >= known?.stateEpoch ?? 0 else {

@@ -57,7 +57,7 @@ public struct StoredShareState: Equatable, Sendable {
         leaderEpoch = max(leaderEpoch, write.leaderEpoch)
         // The start offset never decreases within a state epoch. A write with a lower one is a stale retry.
         if write.startOffset >= startOffset || write.startOffset == .none {
-            startOffset = max(startOffset, write.startOffset)
+            if write.startOffset != .none { startOffset = write.startOffset }
             if write.deliveryCompleteCount >= 0 {
                 deliveryCompleteCount = write.deliveryCompleteCount
             }

@@ -6,6 +6,7 @@ execution waits after each step until the cluster has finished the background wo
 
 import concurrent.futures
 import contextlib
+import copy
 import time
 
 from support.clients import schemas
@@ -18,7 +19,9 @@ from support.differential.history import (
     Cleanup,
     Consume,
     Disconnect,
+    Expire,
     Fault,
+    Rebalance,
     Request,
     TopicId,
 )
@@ -38,6 +41,8 @@ from support.differential.testbed import (
 THREADS = 8
 # The errors that only say "not yet": COORDINATOR_LOAD_IN_PROGRESS and CONCURRENT_TRANSACTIONS.
 TRANSIENT_ERRORS = {14, 51}
+# INVALID_PRODUCER_EPOCH and PRODUCER_FENCED.
+FENCING_ERRORS = {47, 90}
 # The requests that a coordinator can hold until other members have sent theirs, and the group's state meanwhile.
 HOLDING_STATES = {"JoinGroup": "PreparingRebalance", "SyncGroup": "CompletingRebalance"}
 PARTITION_APIS = {
@@ -48,7 +53,7 @@ TRANSACTION_APIS = {
     *("InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "DescribeTransactions", "ListTransactions")
 }
 # The names of all topics that a history can create.
-TOPICS = ("@a", "@b", "@table", "@new")
+TOPICS = ("@a", "@b", "@table", "@new", "@wide")
 CLEANUP_CONFIGS = {
     "compact": {"cleanup.policy": "compact", "min.compaction.lag.ms": "0", "min.cleanable.dirty.ratio": "0"},
     "delete": {"retention.bytes": "1"},
@@ -68,12 +73,20 @@ def run(testbed, histories, expected=None):
             for index, history in enumerate(histories[start : start + USERS])
         ]
         with concurrent.futures.ThreadPoolExecutor(THREADS, "execution") as pool:
-            for fault in histories[0].profile.faults:
-                list(pool.map(Execution.run_until_fault, executions))
-                testbed.inject(fault)
-            list(pool.map(Execution.finish, executions))
+            for fault in (*histories[0].profile.faults, None):
+                try:
+                    list(pool.map(Execution.run_until_fault if fault else Execution.finish, executions))
+                finally:
+                    testbed.check_nodes()
+                if fault:
+                    testbed.inject(fault)
         transcripts += [execution.transcript for execution in executions]
     return transcripts
+
+
+def partitions_of(assignment):
+    """Returns the partition numbers in the observation of a member's assignment, which has one topic."""
+    return {each for name, value in schemas.walk(assignment) if name == "Partitions" for each in value}
 
 
 class Execution:
@@ -88,18 +101,22 @@ class Execution:
         self.connections = {}
         # The request and the connection of each actor whose request the coordinator holds.
         self.held = {}
-        # True after a wait has expired. The remaining steps would have no reproducible result, and are skipped.
+        # The partitions of each member after the latest Rebalance step.
+        self.assignments = {}
+        # True after a step has failed. The remaining steps would have no reproducible result, and are skipped.
         self.is_stuck = False
 
     def run_until_fault(self):
         """Runs the steps before the next fault, and closes all connections."""
-        if self.testbed.running:
-            self.refresh_topics()
-        for step in self.history.steps[len(self.transcript) :]:
+        for count, step in enumerate(self.history.steps[len(self.transcript) :]):
             try:
-                self.transcript.append({} if self.is_stuck or isinstance(step, Fault) else self.perform(step))
-            except WaitExpired as error:
-                self.transcript.append({"Failure": str(error)})
+                is_skipped = self.is_stuck or isinstance(step, Fault)
+                if count == 0 and not is_skipped:
+                    self.refresh_topics()
+                self.transcript.append({} if is_skipped else self.perform(step))
+            except Exception as error:
+                # A response that cannot be decoded or lacks a field must not end the other executions.
+                self.transcript.append({"Failure": str(error) if isinstance(error, WaitExpired) else repr(error)})
                 self.is_stuck = True
             if isinstance(step, Fault):
                 break
@@ -124,6 +141,10 @@ class Execution:
                 return self.consume(step)
             case Cleanup():
                 return self.clean_up(step)
+            case Rebalance():
+                return self.rebalance(step)
+            case Expire():
+                return self.expire(step)
             case Disconnect(actor):
                 self.disconnect(actor)
                 return {}
@@ -136,7 +157,7 @@ class Execution:
         message = schemas.request(request.api)
         fields = schemas.project(message, self.bindings.resolve(request.fields), request.version)
         deadline = time.monotonic() + RESPONSE_TIMEOUT
-        response = self.exchange(request, fields)
+        response = first_response = self.exchange(request, fields)
         while isinstance(response, dict) and schemas.error_codes(response) & TRANSIENT_ERRORS:
             if time.monotonic() > deadline:
                 raise WaitExpired("The wait for the end of a transient error expired.")
@@ -145,7 +166,12 @@ class Execution:
         self.await_effects(request, fields, response)
         if response is HELD:
             return self.collect_held_responses()
-        return {"Response": self.receive(request, response), **self.collect_held_responses()}
+        observation = {"Response": self.receive(request, response), **self.collect_held_responses()}
+        if request.api == "InitProducerId" and response is not first_response and response is not CLOSED:
+            # CONCURRENT_TRANSACTIONS is the only sign that a rejected request has aborted a transaction.
+            if first_response["ErrorCode"] == 51 and response["ErrorCode"] in FENCING_ERRORS:
+                observation["AbortedTransaction"] = True
+        return observation
 
     def exchange(self, request, fields):
         """Sends a request, and returns the decoded response, CLOSED, HELD or NO_RESPONSE."""
@@ -155,10 +181,13 @@ class Execution:
         connection = self.connections[key]
         # Kafka completes the first join of an empty group on a timer thread, so no later request shows its end.
         is_held = request.api in HOLDING_STATES
+        client_id = request.actor
         if request.api == "JoinGroup":
+            # A generated member ID starts with the client ID, and the range assignor sorts the members by their IDs.
+            client_id += "" if fields["MemberId"] else f"{len(self.transcript):03}"
             is_held = self.settled_group(fields["GroupId"])["GroupState"] not in ("Empty", "Dead", "")
         try:
-            connection.send(frame(request.api, request.version, request.actor, **fields))
+            connection.send(frame(request.api, request.version, client_id, **fields))
             if is_held:
                 self.held[request.actor] = request, connection
                 return HELD
@@ -285,6 +314,47 @@ class Execution:
             for each in topic["Partitions"]
         }
         return all(partition in initialized for partition in self.bindings.partitions if partition[0] in names)
+
+    # MARK: Rebalances and timeouts
+
+    def errors_of(self, request):
+        response = self.request(request)["Response"]
+        return sorted(schemas.error_codes(response)) if isinstance(response, dict) else response
+
+    def rebalance(self, step):
+        errors = list(map(self.errors_of, step.changes))
+
+        def stable_group():
+            before = copy.deepcopy(self.bindings.learned)
+            failures = [each for each in map(self.errors_of, step.heartbeats) if each]
+            assert not failures, f"The heartbeats failed with {failures}."
+            (group,) = self.request(step.describe)["Response"]["Groups"].values()
+            is_assigned = all(partitions_of(each["Assignment"]) for each in group["Members"].values())
+            return is_assigned and group["GroupState"] == "Stable" and self.bindings.learned == before and group
+
+        group = wait_until("the rebalance", stable_group)
+        previous = self.assignments
+        self.assignments = {name: partitions_of(each["Assignment"]) for name, each in group["Members"].items()}
+        members = {
+            name: {
+                "MemberEpoch": group["Members"][name]["MemberEpoch"],
+                "Size": len(partitions),
+                "Kept": len(partitions & previous.get(name, set())),
+            }
+            for name, partitions in self.assignments.items()
+        }
+        assigned = sorted(each for partitions in self.assignments.values() for each in partitions)
+        return {"Errors": errors, "GroupEpoch": group["GroupEpoch"], "Members": members, "Partitions": assigned}
+
+    def expire(self, step):
+        def has_expired():
+            request = step.probe
+            response = self.exchange(request, self.bindings.resolve(request.fields))
+            return tuple(sorted(value for name, value in schemas.walk(response) if name == step.field)) == step.values
+
+        errors = self.errors_of(step.trigger)
+        wait_until("the timeout", has_expired)
+        return {"Errors": errors}
 
     # MARK: Logs
 

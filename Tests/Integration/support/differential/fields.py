@@ -8,7 +8,17 @@ from support.clients import schemas
 from support.clients.raw_client import API_NAMES, codec
 from support.differential import batches
 from support.differential.bindings import UNKNOWN_PRODUCER_ID
-from support.differential.history import RANDOM_ACTOR, RECORD_TIME, USER, Batch, Embedded, Learned, Request, TopicId
+from support.differential.history import (
+    RANDOM_ACTOR,
+    RECORD_TIME,
+    USER,
+    Batch,
+    Embedded,
+    Learned,
+    Request,
+    TopicId,
+    repeats_partition,
+)
 from support.differential.testbed import HOUR_MS
 
 # Only nodes send these requests, or they change the membership of the cluster.
@@ -287,7 +297,13 @@ def without_duplicates(elements):
 
 def random_request(rng, api):
     version = rng.choice(versions(api))
-    return Request(RANDOM_ACTOR, api, version, FieldGenerator(rng, api, version, rng.choice([0, 0.1, 0.25])).struct())
+    request = Request(
+        RANDOM_ACTOR, api, version, FieldGenerator(rng, api, version, rng.choice([0, 0.1, 0.25])).struct()
+    )
+    if api == "Produce" and request.fields["Acks"] == 0 and repeats_partition(request):
+        # Kafka drops one of the batches. Without a response, only a later step would show that permitted difference.
+        request.fields["Acks"] = 1
+    return request
 
 
 def with_unusual_field(rng, request):

@@ -8,9 +8,11 @@ from support.differential.group_scenarios import ClassicGroup, ConsumerGroup, Sh
 from support.differential.history import FAILOVERS, RESTARTS, STEADY, USER, Consume, Disconnect, History, Request
 from support.differential.log_scenarios import Cleanups, Producers, Transactions
 from support.differential.scenario import Block, Scenario
+from support.differential.settling_scenarios import Assignments, ClassicSessionTimeout, TransactionTimeout
 
 LOG_SCENARIOS = (Producers, Transactions, Cleanups)
 GROUP_SCENARIOS = (ClassicGroup, ConsumerGroup, ConsumerGroup, ShareGroup, StreamsGroup)
+SETTLING_SCENARIOS = (Assignments, Assignments, Assignments, ClassicSessionTimeout, TransactionTimeout)
 # The result of these requests does not depend on where the controller places replicas, or on which nodes are running.
 APIS_DURING_FAULTS = (
     *("Metadata", "DescribeTopicPartitions", "DescribeConfigs", "DescribeProducers", "ListOffsets", "Fetch", "Produce"),
@@ -60,6 +62,8 @@ class Generator(Scenario):
         early, late = self.random_requests(4), self.random_requests(24 if self.profile == STEADY else 4)
         blocks = self.interleave([blocks, early]) + late
         steps = [create_topics, *self.create_acls(), *self.with_faults(blocks), *self.final_state()]
+        if self.chance(0.4):
+            steps += self.rng.choice(SETTLING_SCENARIOS)(self.rng, self.partition_counts).steps()
         return History(self.seed, self.profile, tuple(steps))
 
     def interleave(self, sources):

@@ -96,6 +96,16 @@ class Request:
         return " ".join([f"{self.actor}: {self.api} v{self.version} {self.fields}", *flags])
 
 
+def repeats_partition(produce):
+    """Returns true if a Produce request lists a partition more than once."""
+    partitions = [
+        (topic.get("Name") or topic.get("TopicId"), each["Index"])
+        for topic in produce.fields["TopicData"]
+        for each in topic["PartitionData"]
+    ]
+    return len(set(partitions)) < len(partitions)
+
+
 @dataclass(frozen=True)
 class Disconnect:
     """Closes the connections of an actor."""
@@ -121,6 +131,29 @@ class Cleanup:
     policy: str
     # A timestamp that is late enough to start a new segment. A compaction also uses the next segment interval.
     timestamp: int
+
+
+@dataclass(frozen=True)
+class Rebalance:
+    """Changes the members of a group, and repeats their heartbeats until the group is stable.
+
+    The step observes the sizes of the assignments and the number of moved partitions, but not the partitions.
+    """
+
+    changes: tuple
+    heartbeats: tuple
+    describe: Request
+
+
+@dataclass(frozen=True)
+class Expire:
+    """Starts a short timeout, and waits for its effect. The step observes only the error codes of `trigger`."""
+
+    trigger: Request
+    # The execution repeats this request until the sorted values of `field` in the response are `values`.
+    probe: Request
+    field: str
+    values: tuple
 
 
 @dataclass(frozen=True)

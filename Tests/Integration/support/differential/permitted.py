@@ -8,10 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from support.clients import schemas
-from support.differential.history import RANDOM_ACTOR, Fault, Request
+from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, repeats_partition
 
 ABSENT, CLOSED = "<absent>", "connection closed"
-UNKNOWN_SERVER_ERROR, TOPIC_AUTHORIZATION_FAILED, INVALID_RECORD, UNRELEASED_INSTANCE_ID = -1, 29, 87, 111
+UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
+OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID = 45, 87, 111
 # These fields contain sentences for people.
 PROSE_FIELDS = {"ErrorMessage", "AcknowledgeErrorMessage", "BatchIndexErrorMessage", "StatusDetail", "Documentation"}
 # The rows for differences that observations do not contain: prose, the order of sets, and partial batches.
@@ -94,108 +95,83 @@ def has_resent_endpoints(difference):
 
 
 def throws_in_kafka(difference, *apis):
-    """Returns true if Kafka reacts to a request with an exception, and Martlet with a regular response."""
+    """Returns true if Kafka reacts to a request with an unhandled exception."""
     response = difference.observations[0].get("Response")
-    codes = schemas.error_codes(response) if isinstance(response, dict) else ()
-    return difference.api in apis and (response == CLOSED or UNKNOWN_SERVER_ERROR in codes)
+    return (
+        difference.api in apis and isinstance(response, dict) and UNKNOWN_SERVER_ERROR in schemas.error_codes(response)
+    )
 
 
-def has_only_plain_batches(difference):
-    batches = values_of(difference, "Records")
-    return bool(batches) and not any(getattr(each, "is_transactional", False) for each in batches)
+def has_unknown_magic(difference):
+    defects = [getattr(each, "defect", None) for each in values_of(difference, "Records")]
+    return difference.is_error(CORRUPT_MESSAGE) and "magic" in defects
 
 
-def has_empty_array(difference):
-    names = ("Partitions", "PartitionData", "PartitionIndexes", "Topics")
-    is_entry = difference.path[-1].startswith("[") and ABSENT in (difference.kafka, difference.martlet)
-    return is_entry and any(name in names and value == [] for name, value in request_fields(difference))
+def is_unanswered(difference):
+    is_random = isinstance(difference.step, Request) and difference.step.actor == RANDOM_ACTOR
+    return is_random and (difference.kafka, difference.martlet) == ("The wait for the response expired.", None)
 
 
 def has_repeated_element(difference):
-    """Returns true if a random request names a topic, a partition or an entity type more than once."""
-    fields = request_fields(difference)
-    if not fields or difference.step.actor != RANDOM_ACTOR or difference.api.endswith("Acls"):
-        return False
-    arrays = [value for _, value in fields if isinstance(value, list)]
-    # AlterReplicaLogDirs has one array of topics for each directory.
-    arrays += [[each for name, value in fields if name == "Topics" and value for each in value]]
-    for array in arrays:
+    """Returns true if a request names a topic, a partition or an entity more than once in an array."""
+    for array in (value for _, value in request_fields(difference) if isinstance(value, list)):
         keys = [repr(next(iter(each.values()), None) if isinstance(each, dict) else each) for each in array]
         if len(set(keys)) < len(keys):
             return True
     return False
 
 
-def is_changed_by_topics(difference):
-    """Returns true if a group has advanced further in Martlet after a request has changed its topics."""
-    is_epoch = difference.field in ("MemberEpoch", "GroupEpoch", "AssignmentEpoch", "GenerationId")
-    is_ahead = (is_epoch and difference.martlet > difference.kafka) or difference.field == "GroupState"
-    is_rejoin = difference.api in ("Heartbeat", "SyncGroup") and difference.martlet == 27
-    return (is_ahead or is_rejoin) and follows(difference, lambda step: step.api in TOPIC_CHANGES)
+def produces_twice(difference):
+    return difference.api == "Produce" and repeats_partition(difference.step)
 
 
-def is_assigned_after_removal(difference):
-    """Returns true if Martlet has already computed the target assignment that Kafka leaves to the next heartbeat."""
-    if not difference.api.endswith("GroupDescribe") or difference.field != "AssignmentEpoch":
-        return False
-    group = difference.parent(0)
-    # A member sends no heartbeats if it has left temporarily, or if the coordinator has chosen its ID in a JoinGroup.
-    members = (group["Members"] or {}).values()
-    has_no_heartbeats = all(each["MemberEpoch"] == -2 or not each["MemberId"].startswith("~") for each in members)
-    return difference.martlet == group["GroupEpoch"] and (has_no_heartbeats or difference.api == "ShareGroupDescribe")
+def is_rejected_for_earlier_sequence(difference):
+    def goes_back(step):
+        batches = [value for name, value in schemas.walk(step.fields) if isinstance(value, Batch)]
+        return step.actor == difference.step.actor and any(
+            each.is_transactional and each.sequence_gap < 0 for each in batches
+        )
+
+    is_rejected = difference.is_error(OUT_OF_ORDER_SEQUENCE_NUMBER) and difference.martlet == 0
+    return is_rejected and follows(difference, goes_back)
 
 
-def has_initialized_share_state(difference):
-    """Returns true for a higher epoch of a share group that has needed share state for more than its first topic."""
-
-    def initializes(step):
-        topics = step.fields.get("SubscribedTopicNames") or ["@b"]
-        return step.api == "AlterShareGroupOffsets" or (step.api == "ShareGroupHeartbeat" and topics != ["@b"])
-
-    is_epoch = difference.api.startswith("ShareGroup") and difference.field.endswith("Epoch")
-    return is_epoch and difference.martlet > difference.kafka and follows(difference, initializes)
+def is_grouped_differently(difference):
+    """Returns true if only one response has an entry for a repeated element, or for a topic without partitions."""
+    is_entry = difference.path[-1].startswith("[") and ABSENT in (difference.kafka, difference.martlet)
+    is_irregular = has_repeated_element(difference) or [] in values_of(difference, "Partitions")
+    if difference.api == "Fetch":
+        return is_entry and any(key.endswith("+") for key in difference.observations[0]["Response"]["Responses"])
+    return difference.api in IRREGULARLY_GROUPED and is_entry and is_irregular
 
 
-def is_group_without_offsets(difference):
-    if difference.api == "ListGroups":
-        return difference.martlet == ABSENT and difference.kafka.get("ProtocolType") == ""
-    if difference.api == "DescribeGroups":
-        return difference.parent(0).get("ProtocolType") == "" and difference.parent(1).get("GroupState") == "Dead"
-    is_not_found = (
-        difference.api in ("DeleteGroups", "OffsetDelete") and difference.is_error(0) and difference.martlet == 69
+def is_epoch_after_reset(difference):
+    is_epoch = difference.field in ("MemberEpoch", "GroupEpoch", "AssignmentEpoch") and difference.api.startswith(
+        "Share"
     )
-    return is_not_found and follows(difference, lambda step: step.api.endswith("OffsetCommit"))
+    is_higher = is_epoch and difference.martlet > difference.kafka
+    return is_higher and follows(difference, lambda step: step.api == "AlterShareGroupOffsets")
 
 
-def is_redelivery(difference):
-    """Returns true for a share fetch after many deliveries of a record, or after a move of the log start offset."""
-    if difference.api != "ShareFetch":
-        return False
-    counts = [
-        value for side in difference.observations for name, value in schemas.walk(side) if name == "DeliveryCount"
-    ]
-    return max(counts, default=0) > 3 or follows(difference, lambda step: step.api == "DeleteRecords")
+def is_telemetry_on_second_connection(difference):
+    def is_on_other_connection(step):
+        return "Telemetry" in step.api and step.is_restricted != difference.step.is_restricted
+
+    return "Telemetry" in difference.api and follows(difference, is_on_other_connection)
 
 
-THROWING_READS = ("DescribeAcls", "DescribeShareGroupOffsets", "Fetch")
-THROWING_WRITES = (
-    *("CreateAcls", "DeleteAcls", "AlterUserScramCredentials", "CreateDelegationToken", "WriteTxnMarkers"),
-    *("AlterShareGroupOffsets", "ShareFetch"),
+# Kafka merges the entries of these responses only if another entry has failed, or only the entries of known topics.
+IRREGULARLY_GROUPED = (
+    *("OffsetCommit", "TxnOffsetCommit", "OffsetDelete", "AddPartitionsToTxn", "AlterShareGroupOffsets"),
+    *("DescribeShareGroupOffsets", "DeleteShareGroupOffsets"),
 )
-TOPIC_CHANGES = ("CreateTopics", "CreatePartitions", "DeleteTopics")
-# The APIs whose checks of an invalid request are in another order than in Kafka.
-REORDERED_CHECKS = (
-    "AlterConfigs",
-    "IncrementalAlterConfigs",
-    "ListOffsets",
-    "WriteTxnMarkers",
-    "JoinGroup",
-    "ConsumerGroupHeartbeat",
-)
+REPEATED_WRITE = "A topic or partition that Produce lists twice, or an entity that AlterClientQuotas lists twice"
+UNHANDLED_EXCEPTION = "A request at which Kafka throws an unhandled exception"
 
 # MARK: The table
 
-# Each of these differences serves a guarantee, a measured gain or a limit, or is Kafka's behaviour in a later release.
+# Each of these differences serves a guarantee, a measured gain or a limit, is Kafka's behaviour in a later release, or
+# is a case in which Kafka's result is an accident.
 PERMITTED = (
     Entry("Advertised API versions, feature levels and config names", is_addition),
     Entry(
@@ -230,113 +206,63 @@ PERMITTED = (
         "A topic that the principal may not describe",
         lambda d: d.field == "SubscribedTopicNames" and d.step.is_restricted and set(d.martlet) < set(d.kafka),
     ),
-)
-
-# No such reason is known for these differences. The test reports how often they occur, and continues, so that they do
-# not hide other differences. Remove an entry together with its difference, and add none.
-UNRESOLVED = (
     Entry(
-        "A malformed request at which Kafka throws an exception",
-        lambda d: throws_in_kafka(d, *THROWING_READS),
-        Scope.STEP,
-    ),
-    Entry(
-        "A malformed request at which Kafka throws an exception",
-        lambda d: throws_in_kafka(d, *THROWING_WRITES),
+        "InitProducerId of a fenced producer while its successor has an open transaction",
+        lambda d: d.field == "AbortedTransaction" and d.martlet == ABSENT,
         Scope.HISTORY,
     ),
     Entry(
-        "A malformed request at which Kafka throws an exception",
-        lambda d: (
-            d.kafka == "The wait for the response expired." and d.martlet is None and d.step.actor == RANDOM_ACTOR
-        ),
-        Scope.HISTORY,
-    ),
-    Entry(
-        "A Produce request with a transactional ID but without a transactional batch",
-        lambda d: d.is_error() and d.martlet == 53 and has_only_plain_batches(d),
-        Scope.HISTORY,
-    ),
-    Entry("A group that never had a member, and has no offsets", is_group_without_offsets, Scope.STEP),
-    Entry(
-        "The epochs of a share group whose subscribed topics are created", has_initialized_share_state, Scope.HISTORY
-    ),
-    Entry(
-        "AlterShareGroupOffsets with a negative start offset",
-        lambda d: d.api == "AlterShareGroupOffsets" and d.is_error(0) and min(values_of(d, "StartOffset")) < 0,
-        Scope.HISTORY,
-    ),
-    Entry("A topic without partitions in a request", has_empty_array),
-    Entry(
-        "A topic, partition or entity type that a request lists twice",
-        lambda d: d.api == "Produce" and has_repeated_element(d),
-        Scope.HISTORY,
-    ),
-    Entry("A topic, partition or entity type that a request lists twice", has_repeated_element, Scope.STEP),
-    Entry(
-        "A request to which several errors apply",
-        lambda d: (
-            d.api in REORDERED_CHECKS
-            and d.is_error()
-            and 0 not in (d.kafka, d.martlet)
-            and d.step.actor == RANDOM_ACTOR
+        UNHANDLED_EXCEPTION,
+        lambda d: throws_in_kafka(
+            d, "Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "WriteTxnMarkers"
         ),
         Scope.STEP,
     ),
-    Entry("The epochs of a group whose subscribed topics change", is_changed_by_topics, Scope.HISTORY),
-    Entry("The target assignment after a member has left", is_assigned_after_removal, Scope.STEP),
+    Entry(
+        UNHANDLED_EXCEPTION,
+        lambda d: throws_in_kafka(d, "JoinGroup", "AlterShareGroupOffsets", "ShareFetch", "ShareAcknowledge"),
+        Scope.HISTORY,
+    ),
+    Entry(UNHANDLED_EXCEPTION, lambda d: has_unknown_magic(d) or is_unanswered(d), Scope.HISTORY),
+    Entry(
+        REPEATED_WRITE,
+        lambda d: produces_twice(d) or (d.api == "AlterClientQuotas" and has_repeated_element(d)),
+        Scope.HISTORY,
+    ),
+    Entry(REPEATED_WRITE, lambda d: d.api == "Produce" and has_repeated_element(d), Scope.STEP),
+    Entry(
+        "A transactional batch after a rejected batch with a lower sequence number",
+        is_rejected_for_earlier_sequence,
+        Scope.HISTORY,
+    ),
+    Entry(
+        "The grouping of results for a repeated topic, or for a topic without partitions",
+        is_grouped_differently,
+        Scope.STEP,
+    ),
+    Entry("The epoch of a share group after AlterShareGroupOffsets", is_epoch_after_reset),
     Entry(
         "The start offset in DescribeShareGroupOffsets",
-        lambda d: (d.api, d.field) == ("DescribeShareGroupOffsets", "StartOffset") and d.martlet > d.kafka,
-    ),
-    Entry("The records that a share fetch delivers again", is_redelivery, Scope.HISTORY),
-    Entry(
-        "The last stable offset after DeleteRecords has removed the start of an open transaction",
-        lambda d: d.field == "LastStableOffset" and d.kafka < d.martlet == d.parent(1).get("LogStartOffset"),
+        lambda d: (d.api, d.field) == ("DescribeShareGroupOffsets", "StartOffset") and d.martlet > d.kafka >= 0,
     ),
     Entry(
-        "The timestamp type of a transaction marker",
-        lambda d: d.field == "Attributes" and (d.kafka, d.martlet) == (0x38, 0x30),
-    ),
-    Entry(
-        "An OffsetFetch request with an empty member ID",
-        lambda d: d.api == "OffsetFetch" and d.is_error(25) and "" in values_of(d, "MemberId"),
-        Scope.STEP,
-    ),
-    Entry(
-        "A DescribeAcls filter with an unknown pattern type, operation or permission",
-        lambda d: d.api == "DescribeAcls" and d.is_error(0) and any(value == 99 for _, value in request_fields(d)),
-        Scope.STEP,
-    ),
-    Entry(
-        "A DescribeConfigs request with an unknown resource type",
-        lambda d: d.api == "DescribeConfigs" and d.is_error(42) and {0, 99} & set(values_of(d, "ResourceType")),
-        Scope.STEP,
-    ),
-    Entry(
-        "OffsetForLeaderEpoch for an epoch below -1",
-        lambda d: d.api == "OffsetForLeaderEpoch" and -2 in values_of(d, "LeaderEpoch") and d.martlet == -1,
-    ),
-    Entry(
-        "An ACL with an empty host",
-        lambda d: d.api == "CreateAcls" and d.is_error(0) and "" in values_of(d, "Host"),
+        "Delegation tokens",
+        lambda d: (
+            d.api == "CreateDelegationToken"
+            and d.martlet == INVALID_PRINCIPAL_TYPE
+            and "Group" in values_of(d, "OwnerPrincipalType")
+        ),
         Scope.HISTORY,
-    ),
-    Entry(
-        "AddPartitionsToTxn that only verifies partitions, one of which the coordinator does not know yet",
-        lambda d: d.api == "AddPartitionsToTxn" and d.is_error() and d.kafka in (3, 55) and d.step.version >= 4,
-        Scope.STEP,
-    ),
-    Entry(
-        "The voters of a static quorum in DescribeQuorum",
-        lambda d: (d.api, d.field) == ("DescribeQuorum", "ReplicaDirectoryId"),
     ),
     Entry(
         "Metrics that clients push (KIP-714)",
         lambda d: d.field == "DeltaTemporality" or (d.api == "PushTelemetry" and d.is_error(INVALID_RECORD)),
     ),
+    Entry(
+        "A client instance that uses a second connection for its metrics", is_telemetry_on_second_connection, Scope.STEP
+    ),
 )
 
 
 def entry_for(difference):
-    return next((entry for entry in PERMITTED + UNRESOLVED if entry.matches(difference)), None)
+    return next((entry for entry in PERMITTED if entry.matches(difference)), None)

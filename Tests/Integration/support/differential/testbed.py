@@ -6,6 +6,7 @@ import time
 
 from support.clients import schemas
 from support.clients.raw_client import RawClient
+from support.cluster import NodeFailed
 from support.differential.history import RECORD_TIME
 
 ADMIN = "admin"
@@ -16,6 +17,8 @@ NODE_TIMEOUT, RESPONSE_TIMEOUT = 300, 60
 GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_TOPIC = "__consumer_offsets", "__transaction_state", "__share_group_state"
 INTERNAL_TOPICS = (GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_TOPIC)
 HOUR_MS = 3_600_000
+# The timeout that an Expire step waits for.
+SHORT_TIMEOUT_MS = 100
 
 # The result of a history must not depend on time. These settings end each delay at once, or put it out of reach.
 SETTINGS = {
@@ -33,6 +36,13 @@ SETTINGS = {
     "transaction.max.timeout.ms": HOUR_MS,
     "offsets.retention.check.interval.ms": 24 * HOUR_MS,
     "offsets.commit.timeout.ms": 60_000,
+    "share.coordinator.write.timeout.ms": 60_000,
+    "replica.lag.time.max.ms": HOUR_MS,
+    # An Expire step can choose a short timeout, which then takes effect promptly.
+    "group.min.session.timeout.ms": SHORT_TIMEOUT_MS,
+    **{f"group.{kind}.min.session.timeout.ms": SHORT_TIMEOUT_MS for kind in ("consumer", "share", "streams")},
+    **{f"group.{kind}.min.heartbeat.interval.ms": 1 for kind in ("consumer", "share", "streams")},
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": 500,
     # The result of the uniform assignor depends on the random topic IDs, so it must not be the default.
     "group.consumer.assignors": "range,uniform",
     # Only a Cleanup step makes a log eligible for compaction or retention, which then starts promptly.
@@ -43,6 +53,7 @@ SETTINGS = {
     "log.retention.check.interval.ms": 500,
     "log.initial.task.delay.ms": 0,
     "log.flush.offset.checkpoint.interval.ms": 500,
+    "log.flush.start.offset.checkpoint.interval.ms": 1000,
     # Only a Fault step moves leadership, even on a busy machine.
     "broker.heartbeat.interval.ms": 500,
     "broker.session.timeout.ms": 15_000,
@@ -88,6 +99,10 @@ def settings(profile):
 
 class WaitExpired(Exception):
     """The cluster did not reach an expected state in time."""
+
+
+class Disturbed(Exception):
+    """Leadership has moved without a fault, as it does if the machine stalls for longer than a broker's session."""
 
 
 def wait_until(what, condition, seconds=RESPONSE_TIMEOUT):
@@ -217,6 +232,24 @@ class Testbed:
                 self.admin.call(None, "AlterPartitionReassignments", 0, Topics=topics)
         self.await_stable_state()
 
+    def coordinator_placement(self):
+        """Returns the leader epoch and the ISR of each partition of the internal topics."""
+        return {
+            (topic["Name"], each["PartitionIndex"]): (each["LeaderEpoch"], sorted(each["IsrNodes"]))
+            for topic in self.admin.topics(INTERNAL_TOPICS)
+            for each in topic["Partitions"]
+        }
+
+    def check_nodes(self):
+        """Raises an exception if a node has exited, or has lost its session since the latest fault."""
+        for node in (self.cluster.nodes[number] for number in self.running):
+            if node.process.poll() is not None:
+                raise NodeFailed(f"Node {node.number} exited with {node.process.returncode}.\n{node.tail()}")
+        # The broker may have closed the connections as idle.
+        self.admin.close()
+        if self.running and self.coordinator_placement() != self.placement:
+            raise Disturbed("A leader or an ISR of an internal topic has changed without a fault.")
+
     def inject(self, fault):
         node = self.cluster.nodes[fault.node]
         self.admin.close()
@@ -254,3 +287,4 @@ class Testbed:
         self.admin.await_high_watermarks(self.admin.topics())
         for node in self.running:
             wait_until("the coordinators", lambda: has_loaded(node), NODE_TIMEOUT)
+        self.placement = self.coordinator_placement()

@@ -21,6 +21,7 @@ struct ScramTests {
         record.mechanism = mechanism
         record.iterations = iterations
         record.salt = SharedBytes([UInt8](repeating: 7, count: saltCount))
+        record.storedKey = SharedBytes([1])
         return .set(record)
     }
 

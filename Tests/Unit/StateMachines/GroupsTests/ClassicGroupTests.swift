@@ -27,11 +27,17 @@ struct ClassicGroupTests {
         #expect(reply?.protocolName == "range")
     }
 
-    @Test func `a pending member that never rejoins expires and leaves no group behind`() {
+    @Test
+    func
+        `a pending member that never rejoins leaves an empty group until the next expiration check`()
+    {
         let fixture = GroupCoordinatorFixture()
         _ = fixture.join()
         fixture.advanceTime(.seconds(11))
+        #expect(fixture.failOver().shard.describeClassic("g")?.state == "Empty")
+        fixture.advanceTime(fixture.shard.settings.expiryInterval)
         #expect(!fixture.shard.exists("g"))
+        #expect(!fixture.failOver().shard.exists("g"))
     }
 
     @Test func `SyncGroup responses are sent only after the leader's assignment is committed`() {

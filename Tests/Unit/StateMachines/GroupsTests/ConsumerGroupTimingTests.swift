@@ -94,9 +94,25 @@ struct ConsumerGroupTimingTests {
         fixture.sendHeartbeat(&one)
         fixture.sendHeartbeat(&two)
         let next = fixture.failOver()
+        next.sendHeartbeat(&two)
         #expect(next.shard.describeConsumer("g")?.targetEpoch == 2)
         next.advanceTime(.seconds(1))
         #expect(next.shard.describeConsumer("g")?.targetEpoch == 3)
+    }
+
+    @Test
+    func `several changes of the subscribed topics bump the epoch once, at the next heartbeat`()
+        throws
+    {
+        let fixture = try fixture()
+        var one = FakeConsumer(id: "1")
+        fixture.sendHeartbeat(&one)
+        fixture.advanceTime(.seconds(1))
+        try fixture.change([("t", 7)])
+        try fixture.change([("t", 8)])
+        #expect(fixture.shard.describeConsumer("g")?.state == "Stable")
+        fixture.sendHeartbeat(&one)
+        #expect((one.epoch, one.owned.count) == (3, 8))
     }
 
     @Test func `the next heartbeat retries a target assignment whose write failed`() throws {

@@ -238,6 +238,7 @@ struct OffloadedAssignmentTests {
         fixture.sendHeartbeat(&one)
         fixture.beginTargets()
         let next = fixture.failOver()
+        next.sendHeartbeat(&one)
         #expect(next.beginTargets() == 1)
         next.endTargets()
         #expect(next.shard.describeConsumer("g")?.members.map(\.target.count) == [6])
@@ -265,7 +266,8 @@ struct OffloadedAssignmentTests {
         let fixture = GroupCoordinatorFixture(
             settings, loading: log, image: try GroupCoordinatorFixture.image([("t", Int32(count))]))
         fixture.holdsCommits = true
-        #expect(fixture.beginTargets() == 1)
+        let task = fixture.shard.beginTargetTask(of: "g")
+        fixture.tasks = [try #require(task)]
         fixture.endTargets()
         #expect(fixture.uncommitted.count == 2)
         #expect(epochs(fixture) == [2, 2])
@@ -281,7 +283,7 @@ struct OffloadedAssignmentTests {
         fixture.endTargets()
         fixture.sendHeartbeat(&one) { $0.epoch = -1 }
         #expect(fixture.beginTargets() == 0)
-        #expect(epochs(fixture) == [3, 3])
+        #expect(epochs(fixture) == [3, 2])
     }
 
     @Test func `a background assignment does not start until the assignment interval has elapsed`()

@@ -57,6 +57,26 @@ struct OffsetTests {
         #expect(fixture.replies[again] == .error(.groupIdNotFound))
     }
 
+    @Test(arguments: [true, false])
+    func `a simple group without offsets exists until it is deleted or expires`(_ isDeleted: Bool) {
+        let fixture = GroupCoordinatorFixture()
+        #expect(fixture.commit() == .offsets([.none]))
+        fixture.submit {
+            $0.deleteOffsets(of: "g", [TopicPartition("t", 0)], $1, now: $2, time: $3)
+        }
+        #expect(offset(fixture) == nil)
+        #expect(fixture.shard.listing.map(\.id) == ["g"])
+        #expect(fixture.failOver().shard.describeClassic("g")?.state == "Empty")
+        #expect(fixture.commit("g", MemberIdentity("m", generation: 3)) == .error(.unknownMemberId))
+        if isDeleted {
+            #expect(fixture.error(fixture.delete("g")) == ErrorCode.none)
+        } else {
+            fixture.advanceTime(fixture.shard.settings.expiryInterval)
+        }
+        #expect(!fixture.shard.exists("g"))
+        #expect(!fixture.failOver().shard.exists("g"))
+    }
+
     @Test func `an offset commit's own retention time is honoured, even if it is Int64.max`() {
         let fixture = GroupCoordinatorFixture()
         #expect(fixture.commit("g", retention: .milliseconds(Int64.max)) == .offsets([.none]))

@@ -185,8 +185,13 @@ struct ShareGroupTests {
         fixture.perform(
             fixture.shard.metadataChanged(
                 more, topics: ["t", "new"], now: fixture.now, time: fixture.time))
+        // As in Kafka, one heartbeat initializes the share state, and the next one assigns the partitions.
+        let epoch = one.epoch
+        #expect(fixture.shard.initializedPartitions(of: "s")?.count == 3)
         fixture.sendHeartbeat(&one)
-        #expect(one.owned.count == 6)
+        #expect((one.epoch, one.owned.count) == (epoch + 1, 3))
+        fixture.sendHeartbeat(&one)
+        #expect((one.epoch, one.owned.count) == (epoch + 2, 6))
         let states = try #require(fixture.shareCoordinator.states["s"])
         let starts = states.sorted { PartitionKey.isOrdered($0.key, before: $1.key) }
         #expect(starts.map(\.value.start) == [-1, -1, -1, 0, 0, -1], "added partitions start at 0")

@@ -173,7 +173,7 @@ struct TransactionalOffsetTests {
         for side in [fixture, fixture.failOver()] {
             side.end(ProducerID(7), isCommit: true)
             #expect(offset(side) == nil)
-            #expect(!side.shard.exists("g"))
+            #expect(side.shard.offsets(of: "g").isEmpty)
         }
     }
 }

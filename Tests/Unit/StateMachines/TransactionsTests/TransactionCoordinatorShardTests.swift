@@ -297,9 +297,31 @@ struct EpochBumpTests {
                 == .producer(ProducerID(100), epoch: 2))
     }
 
+    @Test(arguments: [true, false])
+    func `a producer continues after a timeout with transaction version 2, but cannot commit`(
+        _ reinitializes: Bool
+    ) {
+        var settings = TransactionSettings()
+        (settings.recordVersion, settings.hasEpochBumps) = (1, true)
+        let fixture = TransactionCoordinatorFixture(settings)
+        fixture.initProducerID(timeout: .seconds(1))
+        fixture.add([0], version: reinitializes ? 0 : 2)
+        fixture.advanceTime(.seconds(20))
+        #expect(fixture.completeMarkers()?.epoch == 1)
+        #expect(fixture.add([0], 100, 0) == .error(.producerFenced))
+        #expect(fixture.end(commit: true, bumpsEpoch: true) == .error(.invalidTxnState))
+        let reply =
+            reinitializes
+            ? fixture.initProducerID(TransactionalProducerIdentity(ProducerID(100), epoch: 0))
+            : fixture.end(commit: false, bumpsEpoch: true)
+        #expect(reply == .producer(ProducerID(100), epoch: 1))
+        #expect(fixture.add([0], 100, 1) == .error(.none))
+    }
+
     @Test(arguments: [0, TransactionMetadata.epochMax])
-    func `EndTxn is fenced after the coordinator aborted the transaction on timeout`(_ epoch: Int16)
-    {
+    func `EndTxn is fenced after a timeout if the cluster does not have transaction version 2`(
+        _ epoch: Int16
+    ) {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID(timeout: .seconds(1))
         for _ in 0..<Int(epoch) { fixture.initProducerID(timeout: .seconds(1)) }

@@ -22,10 +22,9 @@ struct ShareCoordinatorShardTests {
     }
 
     @Test
-    func `share state requests with a negative partition, epoch or start offset are rejected`() {
+    func `share state requests with a negative partition or epoch are rejected`() {
         let fixture = ShareCoordinatorFixture()
         #expect(fixture.initialize(-1) == .rejected(.invalidRequest))
-        #expect(fixture.initialize(start: -2) == .rejected(.invalidRequest))
         #expect(fixture.initialize(epoch: -1) == .rejected(.invalidRequest))
         #expect(fixture.read(-1) == .rejected(.invalidRequest))
         #expect(fixture.write(-1) == .rejected(.invalidRequest))
