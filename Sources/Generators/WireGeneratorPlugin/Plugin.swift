@@ -6,17 +6,19 @@ import PackagePlugin
     func createBuildCommands(context: PluginContext, target: any Target) throws -> [Command] {
         guard let target = target as? any SourceModuleTarget else { return [] }
         let own = schemas(in: target.directoryURL)
-        var inputs = own
+        var otherModules: [String] = []
         let kind: String
         let spanning: [String]
         // The manifest adds a prefix to some target names, but not to their folders.
         switch target.directoryURL.lastPathComponent {
         case "Wire":
-            // The API key table is derived from the schemas of the `WireMessages` module.
-            kind = "keys"
-            spanning = ["ApiKey+All"]
-            inputs += schemas(
-                in: context.package.directoryURL.appending(path: "Sources/Formats/WireMessages"))
+            kind = "tables"
+            spanning = ["ApiKey+All", "ExtensionField+All"]
+            otherModules = ["WireMessages", "InternalRecords", "PrivateMessages"]
+        case "PrivateMessages":
+            kind = "private"
+            spanning = ["PrivateMessageCatalogue"]
+            otherModules = ["InternalRecords"]
         case "WireMessages":
             kind = "messages"
             spanning = ["MessageCatalogue"]
@@ -24,14 +26,18 @@ import PackagePlugin
             kind = "records"
             spanning = ["RecordCatalogue", "MetadataRecord"]
         }
+        let others = otherModules.flatMap {
+            schemas(in: context.package.directoryURL.appending(path: "Sources/Formats/\($0)"))
+        }
+        let paths = own.map { $0.path() } + ["--"] + others.map { $0.path() }
         let output = context.pluginWorkDirectoryURL
         let names = own.map { $0.deletingPathExtension().lastPathComponent } + spanning
         return [
             .buildCommand(
                 displayName: "Generating \(target.name)",
                 executable: try context.tool(named: "wire-generator").url,
-                arguments: [kind, output.path()] + inputs.map { $0.path() },
-                inputFiles: inputs,
+                arguments: [kind, output.path()] + paths,
+                inputFiles: own + others,
                 outputFiles: names.map { output.appending(path: $0 + ".swift") })
         ]
     }

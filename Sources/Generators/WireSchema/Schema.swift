@@ -53,6 +53,8 @@ public struct Message: Sendable {
     /// The first version with compact lengths and tagged sections, or nil if no version is flexible.
     public let firstFlexible: Int16?
     public let fields: [Field]
+    /// Martlet's extension fields of the message itself.
+    public let extensions: [Field]
     /// The struct definitions that several fields of the message share.
     public let commonStructs: [Structure]
     public let documentation: [String]
@@ -74,23 +76,45 @@ public struct Message: Sendable {
             for field in fields {
                 guard let inline = field.inline else { continue }
                 all.append(inline)
-                visit(inline.fields)
+                visit(inline.fields + inline.extensions)
             }
         }
-        visit(fields)
+        visit(fields + extensions)
         for common in commonStructs {
             all.append(common)
-            visit(common.fields)
+            visit(common.fields + common.extensions)
         }
         return all
     }
+
+    /// The extension fields of the message and of its structs, each with the qualified name of its owner.
+    public var allExtensions: [(owner: String, field: Field)] {
+        extensions.map { (name, $0) }
+            + structures.flatMap { inner in inner.extensions.map { ("\(name).\(inner.name)", $0) } }
+    }
+
+    /// Returns true if `name` is not a struct of this message. The name then refers to a `data` message.
+    public func embeds(_ name: String) -> Bool { !structures.contains { $0.name == name } }
 }
 
 /// A named group of fields.
 public struct Structure: Sendable {
+    /// The rules by which the fields of a struct are encoded.
+    public enum Layout: Sendable {
+        /// Kafka's rules.
+        case standard
+        /// The value of an extension field. The struct has no tagged section, and its last field has no length prefix.
+        case extensionValue
+        /// Any other struct inside an extension field. The struct has no tagged section.
+        case extensionPart
+    }
+
     public let name: String
     public let versions: VersionRange
+    public let layout: Layout
     public let fields: [Field]
+    /// Martlet's extension fields of the struct.
+    public let extensions: [Field]
     public let documentation: [String]
     public let location: SourceLocation
 }
@@ -101,6 +125,8 @@ public struct Field: Sendable {
     public struct Tag: Hashable, Sendable {
         public let number: UInt32
         public let versions: VersionRange
+
+        var hexadecimal: String { "0x" + String(number, radix: 16) }
     }
 
     public let name: String
@@ -139,6 +165,15 @@ public indirect enum FieldType: Hashable, Sendable {
     case structure(String)
     case array(FieldType)
 
+    /// The type as a schema spells it.
+    var text: String {
+        switch self {
+        case .structure(let name): name
+        case .array(let element): "[\(element.text)]"
+        default: "\(self)"
+        }
+    }
+
     /// Parses a type such as `int32`, `[string]` or `FetchTopic`. Returns nil if the text is not a valid type.
     public init?(_ text: Substring) {
         if text.hasPrefix("["), text.hasSuffix("]") {
@@ -174,6 +209,9 @@ public indirect enum FieldType: Hashable, Sendable {
     public var isString: Bool { self == .string || self == .identifier }
 
     public var isArray: Bool { if case .array = self { true } else { false } }
+
+    /// True if an encoded value of this type begins with its length or its element count.
+    public var hasLengthPrefix: Bool { canBeNull && (isArray || structureName == nil) }
 
     /// True if the wire format can represent null for this type.
     public var canBeNull: Bool {

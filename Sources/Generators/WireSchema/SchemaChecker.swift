@@ -1,12 +1,23 @@
 /// The semantic validator of parsed schemas. It finds errors that span lines, such as duplicate names, gaps in tag
 /// numbers, invalid nullability or defaults, and a mismatched request and response. `Grammar.md` lists the rules.
 public struct SchemaChecker {
+    /// The tags of extension fields. Kafka numbers its tags from 0.
+    private static let extensionTags: ClosedRange<UInt32> = 0x4d00...0x4dff
+
     private var errors: [SchemaError] = []
+    /// The names of the messages that a field of another message can have as its type.
+    private let embeddable: Set<String>
+
+    private init(_ files: [SchemaFile]) {
+        let data = files.flatMap(\.messages).filter { $0.kind == .data }
+        embeddable = Set(data.filter { $0.versions.upper == 0 }.map(\.name))
+    }
 
     /// Validates `files` together and returns all errors, in file order.
     public static func check(_ files: [SchemaFile]) -> [SchemaError] {
-        var checker = SchemaChecker()
+        var checker = SchemaChecker(files)
         checker.checkUniqueness(files)
+        checker.checkExtensionMeanings(files.flatMap(\.messages))
         for file in files {
             if let api = file.api { checker.check(api, file) }
             for message in file.messages { checker.check(message) }
@@ -90,7 +101,64 @@ public struct SchemaChecker {
         }
         check(fields: message.fields, of: message)
         for structure in structures { check(fields: structure.fields, of: message) }
+        checkExtensions(message.extensions, beside: message.fields)
+        for structure in structures {
+            checkExtensions(structure.extensions, beside: structure.fields)
+            if structure.layout != .standard { checkMembers(ofExtension: structure) }
+        }
         checkCycles(message)
+    }
+
+    private mutating func checkExtensions(_ extensions: [Field], beside fields: [Field]) {
+        checkUnique(extensions.map { ($0.tag?.hexadecimal ?? "", $0.location) }, "tag")
+        var names = Set(fields.map { SwiftNames.property($0.name) })
+        for field in extensions {
+            if !names.insert(SwiftNames.property(field.name)).inserted {
+                report(field.location, "field \(field.name) is already defined")
+            }
+            if !Self.extensionTags.contains(field.tag?.number ?? 0) {
+                report(field.location, "an extension tag must be between 0x4d00 and 0x4dff")
+            }
+            if field.documentation.isEmpty {
+                report(field.location, "an extension field needs a comment for the reference page")
+            }
+            checkType(inExtension: field)
+        }
+    }
+
+    private mutating func checkMembers(ofExtension structure: Structure) {
+        for field in structure.fields + structure.extensions {
+            if field.tag != nil || field.nullable != nil || field.versions != structure.versions {
+                report(field.location, "a part of an extension cannot be tagged, null or versioned")
+            }
+            checkType(inExtension: field)
+        }
+    }
+
+    private mutating func checkType(inExtension field: Field) {
+        let element = field.type.element
+        if element.structureName != nil {
+            guard field.inline == nil else { return }
+            report(field.location, "a struct in an extension must be defined below its field")
+        } else if field.type.isArray, element.integerRange == nil, element != .uuid {
+            report(field.location, "an array in an extension must hold integers, uuids or structs")
+        }
+    }
+
+    /// Reports a tag that has two meanings. A request and a response can use the same tag, and several messages can
+    /// have the same field.
+    private mutating func checkExtensionMeanings(_ messages: [Message]) {
+        var first: [String: Field] = [:]
+        for message in messages {
+            for (_, field) in message.allExtensions {
+                let tag = field.tag?.hexadecimal ?? ""
+                let key = message.kind == .response ? "response \(tag)" : tag
+                let earlier = first[key] ?? field
+                first[key] = earlier
+                guard earlier.name != field.name else { continue }
+                report(field.location, "tag \(tag) means \(earlier.name) at \(earlier.location)")
+            }
+        }
     }
 
     private static func usedNames(_ message: Message) -> [String] {
@@ -109,7 +177,10 @@ public struct SchemaChecker {
     }
 
     private mutating func checkType(_ field: Field, _ message: Message) {
-        if let name = field.type.structureName {
+        let isAPI = message.kind == .request || message.kind == .response
+        if let name = field.type.structureName,
+            !(isAPI && message.embeds(name) && embeddable.contains(name))
+        {
             guard let structure = message.structures.first(where: { $0.name == name }) else {
                 return report(field.location, "no struct \(name) in \(message.name)")
             }

@@ -6,6 +6,15 @@ public struct SchemaParser {
     private var lines: SchemaTokenizer
     private var api: API?
     private var messages: [Message] = []
+    /// The first flexible version of the message that is being parsed.
+    private var firstFlexible: Int16?
+
+    /// The declarations inside a message or a struct.
+    private struct Members {
+        var fields: [Field] = []
+        var extensions: [Field] = []
+        var structs: [Structure] = []
+    }
 
     /// Parses `text`. `file` is the file name used in errors.
     public static func parse(_ text: String, file: String) throws(SchemaError) -> SchemaFile {
@@ -87,25 +96,23 @@ public struct SchemaParser {
         guard let versions = try tokens.versions(within: nil) else {
             throw SchemaError(line.location, "the message has no version range")
         }
-        var firstFlexible: Int16?
-        if tokens.take("flexible") { firstFlexible = try tokens.flexibleVersion() }
-        let (fields, structs) = try members(within: versions, depth: 1)
+        firstFlexible = tokens.take("flexible") ? try tokens.flexibleVersion() : nil
+        let members = try members(within: versions, depth: 1, layout: .standard)
         let documentation =
             line.documentation.isEmpty && kind == .request
             ? (api?.documentation ?? []) : line.documentation
         return Message(
             kind: kind, key: key, name: name, versions: versions, firstFlexible: firstFlexible,
-            fields: fields, commonStructs: structs, documentation: documentation,
-            location: line.location)
+            fields: members.fields, extensions: members.extensions, commonStructs: members.structs,
+            documentation: documentation, location: line.location)
     }
 
     /// Parses the fields at indentation level `depth`, and then any common struct definitions. Common structs are
     /// allowed only at the top level of a message.
     private mutating func members(
-        within versions: VersionRange, depth: Int
-    ) throws(SchemaError) -> ([Field], [Structure]) {
-        var fields: [Field] = []
-        var structs: [Structure] = []
+        within versions: VersionRange, depth: Int, layout: Structure.Layout
+    ) throws(SchemaError) -> Members {
+        var found = Members()
         while let line = try lines.take(at: depth) {
             var tokens = TokenCursor(line)
             if line.tokens[0] == "struct" {
@@ -116,24 +123,49 @@ public struct SchemaParser {
                 let name = try tokens.name("a struct name")
                 let range = try tokens.versions(within: versions) ?? versions
                 try tokens.finish()
-                structs.append(
+                let inner = try members(within: range, depth: 2, layout: .standard)
+                found.structs.append(
                     Structure(
-                        name: name, versions: range,
-                        fields: try members(within: range, depth: 2).0,
-                        documentation: line.documentation,
+                        name: name, versions: range, layout: .standard, fields: inner.fields,
+                        extensions: inner.extensions, documentation: line.documentation,
                         location: line.location))
+            } else if !found.structs.isEmpty {
+                throw SchemaError(line.location, "fields must precede common structs")
+            } else if tokens.take("extension") {
+                found.extensions.append(try extensionField(&tokens, line, within: versions))
             } else {
-                guard structs.isEmpty else {
-                    throw SchemaError(line.location, "fields must precede common structs")
-                }
-                fields.append(try field(&tokens, line, within: versions))
+                found.fields.append(try field(&tokens, line, within: versions, layout: layout))
             }
         }
-        return (fields, structs)
+        return found
     }
 
-    private mutating func field(
+    /// Parses `extension TAG Name: type`. The field exists in all flexible versions of its struct.
+    private mutating func extensionField(
         _ tokens: inout TokenCursor, _ line: SchemaLine, within outer: VersionRange
+    ) throws(SchemaError) -> Field {
+        let (number, name) = (try tokens.number("a tag"), try tokens.fieldName())
+        let typeText = try tokens.next("a type")
+        try tokens.finish()
+        guard let type = FieldType(typeText) else {
+            throw SchemaError(line.location, "‘\(typeText)’ is not a valid type")
+        }
+        guard let firstFlexible,
+            let versions = VersionRange(max(firstFlexible, outer.lower), outer.upper)
+        else { throw SchemaError(line.location, "an extension field requires a flexible version") }
+        let layout: Structure.Layout = type.isArray ? .extensionPart : .extensionValue
+        return Field(
+            name: name, type: type, versions: versions, nullable: nil,
+            tag: Field.Tag(number: UInt32(clamping: number), versions: versions), defaultValue: nil,
+            isIgnorable: false, isInflexible: false,
+            inline: try inline(type, line, versions, layout), documentation: line.documentation,
+            location: line.location)
+    }
+
+    /// Parses a field of a struct that has the given `layout`.
+    private mutating func field(
+        _ tokens: inout TokenCursor, _ line: SchemaLine, within outer: VersionRange,
+        layout: Structure.Layout
     ) throws(SchemaError) -> Field {
         let name = try tokens.fieldName()
         var typeText = try tokens.next("a type")
@@ -170,21 +202,21 @@ public struct SchemaParser {
         return Field(
             name: name, type: type, versions: versions, nullable: nullable, tag: tag,
             defaultValue: value, isIgnorable: isIgnorable, isInflexible: isInflexible,
-            inline: try inline(type, line, versions), documentation: line.documentation,
-            location: line.location)
+            inline: try inline(type, line, versions, layout == .standard ? layout : .extensionPart),
+            documentation: line.documentation, location: line.location)
     }
 
     /// Parses the inline struct defined by the indented lines after a field, if any.
     private mutating func inline(
-        _ type: FieldType, _ line: SchemaLine, _ versions: VersionRange
+        _ type: FieldType, _ line: SchemaLine, _ versions: VersionRange, _ layout: Structure.Layout
     ) throws(SchemaError) -> Structure? {
         guard let following = lines.peek, following.depth == line.depth + 1 else { return nil }
         guard let name = type.structureName else {
             throw SchemaError(following.location, "only a struct field can have members")
         }
-        let fields = try members(within: versions, depth: line.depth + 1).0
+        let inner = try members(within: versions, depth: line.depth + 1, layout: layout)
         return Structure(
-            name: name, versions: versions, fields: fields, documentation: [],
-            location: line.location)
+            name: name, versions: versions, layout: layout, fields: inner.fields,
+            extensions: inner.extensions, documentation: [], location: line.location)
     }
 }

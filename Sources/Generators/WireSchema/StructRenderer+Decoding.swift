@@ -9,6 +9,10 @@ extension StructRenderer {
             }
             for field in fields {
                 guard let range = untaggedVersions(field) else { continue }
+                guard !extendsToEnd(field) else {
+                    decodeUnprefixed(field, from: "reader", &code)
+                    continue
+                }
                 code.when(condition(range)) { decode(field, isTagged: false, &$0) }
             }
             guard hasFlexibleVersions else { return }
@@ -62,7 +66,7 @@ extension StructRenderer {
             code.line("\(name) = try \(read)")
         case .structure(let type):
             let isPresent = isTagged ? "isTaggedStructPresent" : "isStructPresent"
-            let read = "\(type)(from: &reader, version: version)"
+            let read = "\(type)(from: &reader, version: \(version(of: type)))"
             switch nullability(field) {
             case "true": code.line("\(name) = try reader.\(isPresent)() ? \(read) : nil")
             case "false": code.line("\(name) = try \(read)")
@@ -74,7 +78,7 @@ extension StructRenderer {
         }
     }
 
-    private func reader(_ type: FieldType) -> String {
+    func reader(_ type: FieldType) -> String {
         switch type {
         case .bool: "bool"
         case .float64: "float64"
@@ -106,7 +110,7 @@ extension StructRenderer {
             code.line("var list: [\(type)] = []")
             code.line("list.reserveCapacity(Swift.min(count, ByteReader.reservedElementsMax))")
             code.block("for _ in 0..<count") {
-                $0.line("list.append(try \(type)(from: &reader, version: version))")
+                $0.line("list.append(try \(type)(from: &reader, version: \(version(of: type))))")
             }
             code.line("\(name) = list")
         }
@@ -123,7 +127,7 @@ extension StructRenderer {
 
     private func decodeTaggedSection(_ code: inout CodeWriter) {
         let tagged = taggedFields
-        guard !tagged.isEmpty else {
+        guard !tagged.isEmpty || !extensions.isEmpty else {
             code.line("unknownTaggedFields = try reader.taggedFields()")
             return
         }
@@ -142,6 +146,7 @@ extension StructRenderer {
                     decode(field, isTagged: true, &code)
                 }
             }
+            for field in extensions { decodeExtension(field, &code) }
             code.line("default:")
             code.line("    let data = try reader.bytes(size)")
             code.line("    unknownTaggedFields.append(RawTaggedField(tag: tag, data: data))")

@@ -4,11 +4,37 @@ extension StructRenderer {
         code.line()
         code.block("\(codecAttribute) public \(head)") { code in
             if isMessage { renderVersionGuard("version", &code) }
+            let usesFlexible =
+                extensions.isEmpty || fields.contains { $0.tag == nil && $0.type.hasLengthPrefix }
+            if flexible == "flexible", usesFlexible, let first = message.firstFlexible {
+                code.line("let flexible = version >= \(first)")
+            }
+            for field in fields {
+                if extendsToEnd(field) {
+                    encodeUnprefixed(selfProperty(field), field.type, to: "writer", &code)
+                } else {
+                    encodeInPlace(field, &code)
+                }
+            }
+            guard hasFlexibleVersions else { return }
+            guard extensions.isEmpty else {
+                return code.line("try encodeTaggedSection(to: &writer, version: version)")
+            }
+            encodeTaggedSection(&code)
+        }
+    }
+
+    /// Emits the encoder of the tagged section as a method, for a struct with extension fields. A specialized encoder
+    /// of the struct calls that method instead of packing the fields itself.
+    func renderTaggedSectionEncoder(_ code: inout CodeWriter) {
+        guard !extensions.isEmpty else { return }
+        let head = "func encodeTaggedSection(to writer: inout ByteWriter, version: Int16)"
+        code.line()
+        code.line("/// Appends the tagged section, which is the last part of the encoding.")
+        code.block("\(codecAttribute) public \(head) throws(EncodeError)") { code in
             if flexible == "flexible", let first = message.firstFlexible {
                 code.line("let flexible = version >= \(first)")
             }
-            for field in fields { encodeInPlace(field, &code) }
-            guard hasFlexibleVersions else { return }
             encodeTaggedSection(&code)
         }
     }
@@ -92,7 +118,8 @@ extension StructRenderer {
         _ field: Field, isTagged: Bool, to writer: String, _ code: inout CodeWriter
     ) {
         let name = selfProperty(field)
-        let call = { (value: String) in "try \(value).encode(to: &\(writer), version: version)" }
+        let version = version(of: field.type.structureName ?? "")
+        let call = { (value: String) in "try \(value).encode(to: &\(writer), version: \(version))" }
         let marker = { (isPresent: Bool) in
             isTagged
                 ? "\(writer).unsignedVarint(\(isPresent ? 1 : 0))"
@@ -127,10 +154,10 @@ extension StructRenderer {
                     "try \(writer).\(Self.swiftType(element).lowercased())s("
                         + "\(name), \"\(path).\(field.name)\", flexible: \(compact))"
                 )
-            case .structure:
+            case .structure(let type):
                 code.line("\(writer).arrayCount(\(name).count, flexible: \(compact))")
                 code.block("for element in \(name)") {
-                    $0.line("try element.encode(to: &\(writer), version: version)")
+                    $0.line("try element.encode(to: &\(writer), version: \(version(of: type)))")
                 }
             default:
                 let list = element == .uuid ? "uuids" : "integers"
@@ -152,7 +179,7 @@ extension StructRenderer {
 
     private func encodeTaggedSection(_ code: inout CodeWriter) {
         let tagged = taggedFields
-        guard !tagged.isEmpty else {
+        guard !tagged.isEmpty || !extensions.isEmpty else {
             code.line(
                 "try writer.taggedFields("
                     + "unknownTaggedFields, flexible: \(flexible), version: version)")
@@ -168,11 +195,13 @@ extension StructRenderer {
                     code.line("section.add(\(tag.number), body.finish())")
                 }
             }
+            for field in extensions { encodeExtension(field, &code) }
             code.line("try section.write(to: &writer)")
         }
         guard flexible == "flexible" else { return section(&code) }
         code.block("if flexible", section)
-        code.otherwise("else if !unknownTaggedFields.isEmpty") {
+        let tests = ["!unknownTaggedFields.isEmpty"] + extensions.map(presenceCondition)
+        code.otherwise("else if " + tests.joined(separator: " || ")) {
             $0.line("throw .taggedFieldsNotInVersion(version)")
         }
     }

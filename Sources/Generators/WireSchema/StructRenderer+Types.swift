@@ -99,7 +99,7 @@ extension Message {
         case .bytes, .records, .array: return isCompact ? 1 : 4
         case .structure(let name):
             guard let inner = structures.first(where: { $0.name == name }) else { return 0 }
-            var size = isCompact ? 1 : 0
+            var size = isCompact && inner.layout == .standard ? 1 : 0
             for field in inner.fields where field.versions.contains(version) {
                 if let tag = field.tag, tag.versions.contains(version) { continue }
                 let isNullStruct = field.nullable?.contains(version) == true

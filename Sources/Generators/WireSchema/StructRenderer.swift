@@ -9,6 +9,8 @@ struct StructRenderer {
     /// The versions in which this struct can occur.
     let versions: VersionRange
     let fields: [Field]
+    let extensions: [Field]
+    let layout: Structure.Layout
     /// True for the top-level message, false for a nested struct.
     let isMessage: Bool
     let documentation: [String]
@@ -35,7 +37,7 @@ struct StructRenderer {
 
     /// Whether a version of this struct has tagged sections.
     var hasFlexibleVersions: Bool {
-        message.firstFlexible.map { $0 <= versions.upper } ?? false
+        layout == .standard && message.firstFlexible.map { $0 <= versions.upper } ?? false
     }
 
     /// The Swift expression that is true in flexible versions. It is a literal if all or none of the versions are
@@ -54,6 +56,9 @@ struct StructRenderer {
         fields.compactMap { field in field.tag.map { (field, $0) } }
             .sorted { $0.1.number < $1.1.number }
     }
+
+    /// Returns the Swift expression for the version in which the struct or embedded message `type` is encoded.
+    func version(of type: String) -> String { message.embeds(type) ? "0" : "version" }
 
     /// Returns the versions in which the field is encoded by position rather than in the tagged section.
     func untaggedVersions(_ field: Field) -> VersionRange? {
@@ -81,6 +86,7 @@ struct StructRenderer {
         code.block("public struct \(name): \(conformances)") { code in
             if isMessage { renderStaticProperties(&code) }
             for field in fields { renderProperty(field, &code) }
+            for field in extensions { renderProperty(ofExtension: field, &code) }
             if hasFlexibleVersions {
                 code.line("/// Tagged fields that this build does not know.")
                 code.line("public var unknownTaggedFields: [RawTaggedField] = []")
@@ -88,6 +94,7 @@ struct StructRenderer {
             renderInitialisers(&code)
             renderDecoder(&code)
             renderEncoder(&code)
+            renderTaggedSectionEncoder(&code)
             renderErrorCollection(&code)
             if writesJSON { renderJSON(&code) }
             guard isMessage else { return }
@@ -95,8 +102,9 @@ struct StructRenderer {
                 code.line()
                 StructRenderer(
                     message: message, name: inner.name, versions: inner.versions,
-                    fields: inner.fields, isMessage: false, documentation: inner.documentation,
-                    writesJSON: writesJSON
+                    fields: inner.fields, extensions: inner.extensions, layout: inner.layout,
+                    isMessage: false, documentation: inner.documentation,
+                    writesJSON: writesJSON && inner.layout == .standard
                 ).render(&code)
             }
         }

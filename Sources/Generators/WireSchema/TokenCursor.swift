@@ -46,7 +46,8 @@ struct TokenCursor {
 
     mutating func number(_ expected: String) throws(SchemaError) -> Int16 {
         let word = try next(expected)
-        guard let number = Int16(word) else { throw error("‘\(word)’ is not \(expected)") }
+        guard let number = word.hasPrefix("0x") ? Int16(word.dropFirst(2), radix: 16) : Int16(word)
+        else { throw error("‘\(word)’ is not \(expected)") }
         return number
     }
 

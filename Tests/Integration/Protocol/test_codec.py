@@ -99,6 +99,6 @@ class Codec(FieldByField, unittest.TestCase):
             golden = [line.rstrip("\n").split("\t") for line in file]
         samples = [
             [message["name"], str(version), encoded.hex()]
-            for message, version, _, encoded in independent_codec.samples()
+            for message, version, _, encoded in [*independent_codec.samples(), *independent_codec.extension_samples()]
         ]
         self.assertEqual(golden, samples)

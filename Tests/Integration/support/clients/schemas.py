@@ -22,9 +22,10 @@ def project(message, value, version, fields=None):
     A caller can therefore describe a request once, with the fields of all versions.
     """
     fields = message["fields"] if fields is None else fields
-    unknown = value.keys() - {field["name"] for field in fields} - {"_unknown"}
+    optional = ["_unknown", *(field["name"] for field in fields.extensions)]
+    unknown = value.keys() - {field["name"] for field in fields} - set(optional)
     assert not unknown, f"{message['name']} has no field {unknown}"
-    projected = {"_unknown": value["_unknown"]} if "_unknown" in value else {}
+    projected = {name: value[name] for name in optional if name in value}
     for field in fields:
         if not codec.within(version, field["versions"]):
             continue

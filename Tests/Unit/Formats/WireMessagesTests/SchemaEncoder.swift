@@ -39,7 +39,7 @@ struct SchemaEncoder {
         guard isFlexible else { return }
         tagged.sort { $0.0 < $1.0 }
         if !isPlain, generator.nextInt(10) == 0 {
-            tagged.append((UInt32(1000 + generator.nextInt(1_000_000)), [1, 2, 3]))
+            tagged.append((UInt32(0x5000 + generator.nextInt(1_000_000)), [1, 2, 3]))
         }
         out.unsignedVarint(UInt32(tagged.count))
         for (tag, body) in tagged {
@@ -120,7 +120,11 @@ struct SchemaEncoder {
             length(count, isCompact: isCompact, isString: false, to: &out)
             for _ in 0..<count { out.integer(UInt8(truncatingIfNeeded: generator.next())) }
         case .structure(let name):
-            encode(message.structures.first { $0.name == name }?.fields ?? [], to: &out)
+            if message.embeds(name), let embedded = GeneratedMessageTypes.schemas[name] {
+                out.bytes(GeneratedMessageTypes.random(embedded, 0, seed: generator.next()))
+            } else {
+                encode(message.structures.first { $0.name == name }?.fields ?? [], to: &out)
+            }
         case .array:
             preconditionFailure("the grammar has no arrays of arrays")
         }

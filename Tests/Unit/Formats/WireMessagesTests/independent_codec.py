@@ -28,6 +28,17 @@ NUMBERS = {"int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "uint32":
 # -- the grammar ---------------------------------------------------------------------------------------
 
 
+class Fields(list):
+    """The fields of a message or struct, without Martlet's extension fields, which are in `extensions`.
+
+    Code that iterates over the fields therefore builds only messages that Apache Kafka understands.
+    """
+
+    def __init__(self):
+        super().__init__()
+        self.extensions = []
+
+
 def parse_range(text, outer):
     body = text[1:]
     if body.endswith("+"):
@@ -88,7 +99,7 @@ def parse(text):
                     name, number = api["name"] + head.capitalize(), key
                 else:
                     if head not in ("data", "header"):
-                        number = int(words.pop(0))
+                        number = int(words.pop(0), 0)
                     name = words.pop(0)
                 low, _, high = words.pop(0)[1:].partition("-")
                 versions = (int(low), int(high or low))
@@ -99,7 +110,7 @@ def parse(text):
                     name=name,
                     versions=versions,
                     flexible=flexible,
-                    fields=[],
+                    fields=Fields(),
                     structs={},
                     api=api,
                 )
@@ -110,13 +121,17 @@ def parse(text):
         into, outer = stack[-1]
         if words[0] == "struct":
             versions = parse_range(words[2], outer) if len(words) > 2 else outer
-            members = []
+            members = Fields()
             message["structs"][words[1]] = dict(versions=versions, fields=members)
             stack.append((members, versions))
+        elif words[0] == "extension":
+            field = parse_field(words[2:], outer) | dict(tag=int(words[1], 0), fields=Fields())
+            into.extensions.append(field)
+            stack.append((field["fields"], outer))
         else:
             field = parse_field(words, outer)
             into.append(field)
-            field["fields"] = []
+            field["fields"] = Fields()
             if field["type"][0].isupper():
                 message["structs"].setdefault(field["type"], dict(versions=field["versions"], fields=field["fields"]))
             stack.append((field["fields"], field["versions"]))
@@ -143,13 +158,17 @@ def link(message):
     message["members"] = defined
 
 
-def load(modules=("Wire", "WireMessages", "InternalRecords")):
+def load(modules=("Wire", "WireMessages", "InternalRecords", "PrivateMessages")):
     messages = {}
     for module in modules:
         pattern = os.path.join(ROOT, module, "Definitions", "**", "*.schema")
         for path in sorted(glob.glob(pattern, recursive=True)):
             with open(path) as file:
                 messages.update(parse(file.read()))
+    for message in messages.values():
+        # A field can have a `data` message as its type.
+        for name in set(message["structs"]) - set(message["members"]):
+            message["members"] |= {name: messages[name]["fields"], **messages[name]["members"]}
     return messages
 
 
@@ -237,6 +256,22 @@ def encode_field(message, field, value, version, tagged):
     return encode_one(message, field["type"], value, version, compact)
 
 
+def encode_extension(field, value, is_last=True, is_whole=True):
+    """Encodes the value of an extension field, or a part of it. A last part has no length prefix."""
+    if field["array"]:
+        elements = [encode_extension(field | dict(array=False), each, False, False) for each in value]
+        return (b"" if is_last else varint(len(value) + 1)) + b"".join(elements)
+    if members := field["fields"]:
+        return b"".join(
+            encode_extension(each, value[each["name"]], is_whole and each is members[-1], False) for each in members
+        )
+    if is_whole and field["type"] == "bool":
+        return b""
+    if is_last and field["type"] in ("string", "bytes"):
+        return value.encode(errors="surrogateescape") if field["type"] == "string" else value
+    return encode_one(None, field["type"], value, 0, compact=True)
+
+
 def encode_struct(message, fields, value, version):
     out, section = b"", []
     for field in fields:
@@ -250,6 +285,9 @@ def encode_struct(message, fields, value, version):
             raise ValueError("%s has no place in version %d" % (field["name"], version))
     if message["flexible"] is not None and version >= message["flexible"]:
         section += [tuple(pair) for pair in value.get("_unknown", [])]
+        for field in fields.extensions:
+            if (item := value.get(field["name"])) is not None and item is not False:
+                section.append((field["tag"], encode_extension(field, item)))
         out += varint(len(section))
         for tag, body in sorted(section):
             out += varint(tag) + varint(len(body)) + body
@@ -320,6 +358,24 @@ def decode_field(message, field, version, tagged, reader):
     return decode_one(message, field["type"], version, compact, reader)
 
 
+def decode_extension(field, reader, is_last=True, is_whole=True):
+    if field["array"]:
+        count, elements = None if is_last else reader.varint() - 1, []
+        while reader.place < len(reader.data) if is_last else len(elements) < count:
+            elements.append(decode_extension(field | dict(array=False), reader, False, False))
+        return elements
+    if members := field["fields"]:
+        return {
+            each["name"]: decode_extension(each, reader, is_whole and each is members[-1], False) for each in members
+        }
+    if is_whole and field["type"] == "bool":
+        return True
+    if is_last and field["type"] in ("string", "bytes"):
+        raw = reader.take(len(reader.data) - reader.place)
+        return raw.decode(errors="surrogateescape") if field["type"] == "string" else raw
+    return decode_one(None, field["type"], 0, True, reader)
+
+
 def decode_struct(message, fields, version, reader):
     value = {field["name"]: default_of(message, field) for field in fields}
     for field in fields:
@@ -331,6 +387,7 @@ def decode_struct(message, fields, version, reader):
             for field in fields:
                 if within(version, field["tagged"]) and field["tag"] == tag:
                     value[field["name"]] = decode_field(message, field, version, True, body)
+            value |= {each["name"]: decode_extension(each, body) for each in fields.extensions if each["tag"] == tag}
     return value
 
 
@@ -380,6 +437,24 @@ def random_struct(message, fields, version, rng):
     }
 
 
+def random_extension(field, rng, is_whole=True):
+    """Returns a value for an extension field, or for a part of it."""
+    if field["array"]:
+        return [random_extension(field | dict(array=False), rng, False) for _ in range(rng.choice([1, 2]))]
+    if field["fields"]:
+        return {each["name"]: random_extension(each, rng, False) for each in field["fields"]}
+    return True if is_whole and field["type"] == "bool" else random_one(None, field["type"], 0, rng)
+
+
+def extended(message, fields, rng):
+    """Returns a value that has all extension fields of a struct and of its nested structs, and no other fields."""
+    value = {field["name"]: random_extension(field, rng) for field in fields.extensions}
+    for field in fields:
+        if field["type"][0].isupper() and (inner := extended(message, message["members"][field["type"]], rng)):
+            value[field["name"]] = [inner] if field["array"] else inner
+    return value
+
+
 # -- the command line ----------------------------------------------------------------------------------
 
 
@@ -399,6 +474,15 @@ def swift_name(name):
     return words[0].lower() + "".join(rest)
 
 
+def extension_names(field, value):
+    """Converts the Swift field names in the dumped value of an extension field to schema names."""
+    if value is None or not field["fields"]:
+        return value
+    if isinstance(value, list):
+        return [extension_names(field, each) for each in value]
+    return {each["name"]: extension_names(each, value[swift_name(each["name"])]) for each in field["fields"]}
+
+
 def schema_names(message, fields, value):
     """Converts a dumped struct's Swift field names to schema names, and asserts that no field is left over."""
     rest, out = dict(value), {}
@@ -411,6 +495,8 @@ def schema_names(message, fields, value):
             else:
                 item = schema_names(message, members, item)
         out[field["name"]] = item
+    for field in fields.extensions:
+        out[field["name"]] = extension_names(field, rest.pop(swift_name(field["name"])))
     unknown = [(raw["tag"], raw["data"]) for raw in rest.pop("unknownTaggedFields", [])]
     if unknown:
         out["_unknown"] = unknown
@@ -449,8 +535,16 @@ def samples(most=160):
             yield message, version, value, encoded
 
 
+def extension_samples():
+    """Yields a value with all extension fields, and its encoding, for each message that has such fields."""
+    for message in load().values():
+        if value := extended(message, message["fields"], random.Random(message["name"])):
+            version = message["versions"][1]
+            yield message, version, value, encode(message, value, version)
+
+
 def golden():
-    for message, version, _, encoded in samples():
+    for message, version, _, encoded in [*samples(), *extension_samples()]:
         print("%s\t%d\t%s" % (message["name"], version, encoded.hex()))
     return 0
 
