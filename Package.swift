@@ -51,6 +51,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Wire", uses: "TextFormats", for: .innerLoop).generatingWireCode(),
         module("WireMessages", uses: "Wire").generatingWireCode(),
         module("InternalRecords", uses: "Wire").generatingWireCode(),
+        module("PrivateMessages", uses: "InternalRecords", for: .size).generatingWireCode(),
         module("Compression", uses: "Bytes", "CLZ4", "CSnappy", "CZlib", "CZstd", for: .innerLoop),
         module("Records", uses: "Compression", "Model", for: .innerLoop),
         module("Parquet", uses: "Compression"),
@@ -105,8 +106,8 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Server": [
         module(
-            "ServerCore", uses: "ClientMetrics", "Health", "LogStorage", "Metadata", "Replication",
-            "SASL", "Shares", "Telemetry", for: .dataPath),
+            "ServerCore", uses: "ClientMetrics", "Health", "LogStorage", "Metadata",
+            "PrivateMessages", "Replication", "SASL", "Shares", "Telemetry", for: .dataPath),
         module("KRaftServer", uses: "Controller", "Raft", "ServerCore"),
         module("LogManager", uses: "ServerCore"),
         module("RequestPipeline", uses: "ServerCore", for: .dataPath),
@@ -124,7 +125,9 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Observability"),
         module("ClientModel", uses: "Records", "SASL"),
         module("ClientCore", uses: "ClientModel", "InternalRecords"),
-        module("ClientRuntime", uses: "ClientCore", "Observability", "Ports", "Telemetry"),
+        module(
+            "ClientRuntime", uses: "ClientCore", "Observability", "Ports", "PrivateMessages",
+            "Telemetry"),
         module(
             "ClientSetup", uses: "ClientRuntime", "IdentityProviders", "Patterns", "Settings",
             for: .size),
@@ -263,11 +266,11 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("TelemetryTests"),
         tests("TextFormatsTests"),
         tests(
-            "WireMessagesTests", uses: "InternalRecords", "WireSchema",
+            "WireMessagesTests", uses: "PrivateMessages", "WireSchema",
             resources: ["captured.txt", "capture.py", "golden.txt", "independent_codec.py"].map {
                 .copy($0)
             }),
-        tests("WireTests", uses: "InternalRecords", "WireMessages"),
+        tests("WireTests", uses: "PrivateMessages", "WireMessages"),
     ],
     "Tests/Unit/StateMachines": [
         tests("BalancingTests"),

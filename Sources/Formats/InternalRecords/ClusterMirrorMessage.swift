@@ -86,30 +86,9 @@ public enum FailoverChoice: Int8, Sendable {
     case keepCopied = 2
 }
 
-/// A message about cluster mirrors (decision 0380).
-public protocol ClusterMirrorMessage: ExtensionMessage {}
-
-extension ClusterMirrorMessage {
-    public static var tag: UInt32 { 0x4da0 }
-}
-
-extension ClusterMirrorDefinition: ClusterMirrorMessage {}
-extension MirroredGroupOffsets: ClusterMirrorMessage {}
-extension MirroredAcls: ClusterMirrorMessage {}
-extension ClusterMirrorChange: ClusterMirrorMessage {}
-extension ClusterMirrorChangeResult: ClusterMirrorMessage {}
-extension ClusterMirrorCommand: ClusterMirrorMessage {}
-extension ClusterMirrorResult: ClusterMirrorMessage {}
-
-/// `ClusterMirrorQuery` and its response use a different tag than the other mirror messages. Both queries and commands
-/// are sent as tagged fields of a DescribeCluster request, so the receiver needs the tag to distinguish them.
-extension ClusterMirrorQuery: ExtensionMessage {
-    public static var tag: UInt32 { 0x4da1 }
-}
-
-extension ClusterMirrorReport: ExtensionMessage {
-    public static var tag: UInt32 { ClusterMirrorQuery.tag }
-}
+extension ClusterMirrorDefinition: ExtensionMessage {}
+extension MirroredGroupOffsets: ExtensionMessage {}
+extension MirroredAcls: ExtensionMessage {}
 
 /// The topic configs that make a source topic read-only during a switch to the destination cluster.
 ///
@@ -145,7 +124,7 @@ public enum SwitchFence: String, Sendable {
     }
 }
 
-extension MirroredTopicState: ClusterMirrorMessage {
+extension MirroredTopicState: ExtensionMessage {
     /// The mirroring phase of the topic. If this version of Martlet does not know `phaseCode`, the phase is `failed`,
     /// which keeps the topic read-only.
     public var phase: MirrorPhase {

@@ -11,13 +11,6 @@ public enum RestorePhase: Int8, Sendable {
     case failed = 3
 }
 
-/// The operation that a `DeletedTopicsCommand` requests.
-public enum DeletedTopicsAction: Int8, Sendable {
-    case list = 0
-    case undelete = 1
-    case purge = 2
-}
-
 extension DeletedTopicRestore {
     /// The phase of the attempt. An unknown code counts as a failed attempt.
     public var phase: RestorePhase {
@@ -26,7 +19,7 @@ extension DeletedTopicRestore {
     }
 }
 
-extension DeletedTopicsResult.DeletedTopicListing {
+extension DeletedTopicListing {
     /// The phase of the latest undeletion attempt, or nil if there was no attempt.
     public var phase: RestorePhase? { RestorePhase(rawValue: phaseCode) }
 }
@@ -61,19 +54,9 @@ extension DeletedTopicReport.TopicCopies {
     }
 }
 
-/// A message about deleted topics that travels in a tagged field, or is stored in the values of config records
-/// (decision 0154). Apache Kafka ignores it in both places.
-public protocol DeletedTopicMessage: ExtensionMessage {}
-
-extension DeletedTopicLayout: DeletedTopicMessage {}
-extension DeletedTopicRestore: DeletedTopicMessage {}
-extension DeletedTopicReport: DeletedTopicMessage {}
-extension DeletedTopicsCommand: DeletedTopicMessage {}
-extension DeletedTopicsResult: DeletedTopicMessage {}
-
-extension DeletedTopicMessage {
-    public static var tag: UInt32 { 0x4d32 }
-}
+extension DeletedTopicLayout: ExtensionMessage {}
+extension DeletedTopicRestore: ExtensionMessage {}
+extension DeletedTopicReport: ExtensionMessage {}
 
 extension RetainedOffsetKey {
     /// The record type in `__consumer_offsets`. Kafka's coordinator skips record types that it does not know.

@@ -1,23 +1,13 @@
 public import Bytes
 public import Wire
 
-/// A Martlet-specific message that is sent in a tagged field of a Kafka request or response, or is stored in the values
-/// of config records. Apache Kafka ignores the message in both places.
-public protocol ExtensionMessage: WireMessage {
-    /// The tag number of the field, chosen far above the tags that Kafka assigns.
-    static var tag: UInt32 { get }
-}
+/// A Martlet-specific message that is stored in the values of config records, or that is sent as the bytes of a field.
+public protocol ExtensionMessage: WireMessage {}
 
 extension ExtensionMessage {
     /// The maximum number of message bytes in one config value. The base64 encoding of that many bytes stays below the
     /// protocol's limit of 32,767 bytes per string.
     private static var bytesPerConfigValue: Int { 24_000 }
-
-    /// Decodes the message from the tagged fields of a request or response. Returns nil if the field is absent.
-    public init?(in fields: [RawTaggedField]) throws(DecodeError) {
-        guard let field = fields.first(where: { $0.tag == Self.tag }) else { return nil }
-        try self.init(encoded: field.data)
-    }
 
     /// Decodes the result of `encoded()`.
     public init(encoded bytes: SharedBytes) throws(DecodeError) {
@@ -36,9 +26,6 @@ extension ExtensionMessage {
             return nil
         }
     }
-
-    /// Encodes the message as a tagged field. No string in the message may be longer than 32,767 bytes.
-    public func field() -> RawTaggedField { RawTaggedField(tag: Self.tag, data: encoded()) }
 
     /// Encodes the message as base64, split into strings that each fit in a config record. No string in the message may
     /// be longer than 32,767 bytes.

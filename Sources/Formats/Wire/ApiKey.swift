@@ -1,4 +1,4 @@
-/// The numeric key of a Kafka API. It is a struct rather than an enum so that it can represent an unknown key from a
+/// The numeric key of an API. It is a struct rather than an enum so that it can represent an unknown key from a
 /// newer peer.
 ///
 /// The named constants, such as `ApiKey.fetch`, and their `descriptor` are generated from the schemas.
@@ -8,6 +8,24 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
 
     @inlinable
     public static func < (a: ApiKey, b: ApiKey) -> Bool { a.rawValue < b.rawValue }
+
+    /// The lowest key of the private APIs, which only Martlet's nodes and tools use (docs/protocol.md).
+    @inlinable static var privateMin: Int16 { 20_000 }
+    /// The number of positions in a table for Kafka's APIs, and also for the private APIs.
+    @inlinable static var positionsPerRange: Int { 128 }
+
+    /// The size of a table that `tableIndex` indexes.
+    @inlinable public static var tableSize: Int { 2 * positionsPerRange }
+
+    /// True for the key of a private API.
+    @inlinable public var isPrivate: Bool { rawValue >= Self.privateMin }
+
+    /// The position of the key in an array of `tableSize` elements, or nil if no API of this build can have the key.
+    @inlinable public var tableIndex: Int? {
+        let offset = Int(isPrivate ? rawValue - Self.privateMin : rawValue)
+        guard offset >= 0, offset < Self.positionsPerRange else { return nil }
+        return isPrivate ? Self.positionsPerRange + offset : offset
+    }
 
     /// The properties of an API as declared in its schema.
     public struct Descriptor: Hashable, Sendable {
@@ -38,14 +56,18 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
 
     /// The API's properties, or nil if the key is unknown or the API has been removed.
     public var descriptor: Descriptor? {
-        guard rawValue >= 0, Int(rawValue) < Self.byKey.count else { return nil }
-        return Self.byKey[Int(rawValue)]
+        guard let tableIndex else { return nil }
+        return Self.byKey[tableIndex]
     }
 
     private static let byKey: [Descriptor?] = {
-        let last = all.map(\.key.rawValue).max() ?? 0
-        var table = [Descriptor?](repeating: nil, count: Int(last) + 1)
-        for descriptor in all { table[Int(descriptor.key.rawValue)] = descriptor }
+        var table = [Descriptor?](repeating: nil, count: tableSize)
+        for descriptor in all {
+            guard let index = descriptor.key.tableIndex else {
+                preconditionFailure("The key of \(descriptor.name) is outside the table.")
+            }
+            table[index] = descriptor
+        }
         return table
     }()
 

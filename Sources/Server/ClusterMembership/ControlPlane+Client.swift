@@ -1,7 +1,7 @@
 internal import KRaftServer
 package import Model
+package import PrivateMessages
 package import ServerCore
-package import Wire
 package import WireMessages
 
 extension ControlPlane: ControlPlaneClient {
@@ -15,15 +15,11 @@ extension ControlPlane: ControlPlaneClient {
         deletedTopics.reportCommit(of: producer, in: topic)
     }
 
-    package func sendExtension(
-        _ field: RawTaggedField,
-        _ completion: @escaping (Result<[RawTaggedField], PeerError>) -> Void
+    package func commit(
+        _ request: CommitMirrorChangeRequest,
+        _ completion: @escaping (Result<CommitMirrorChangeResponse, PeerError>) -> Void
     ) {
-        var request = AssignReplicasToDirsRequest()
-        request.unknownTaggedFields = [field]
-        channel.send(request, versions: 0...0, timeout: .seconds(5)) {
-            completion($0.map(\.unknownTaggedFields))
-        }
+        channel.send(request, versions: 0...0, timeout: .seconds(5), completion: completion)
     }
 
     package func requestCheckpoints() { checkpointsRequested?() }

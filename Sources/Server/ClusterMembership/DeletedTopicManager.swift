@@ -4,9 +4,9 @@ internal import LogManager
 internal import Metadata
 internal import Model
 internal import Ports
+internal import PrivateMessages
 internal import ServerCore
 internal import Telemetry
-internal import WireMessages
 
 /// Retains the logs of deleted topics on a broker, and restores the logs if a topic is undeleted
 /// (docs/design/replication.md and decision 0154). Use this class only on the metadata loop.
@@ -175,9 +175,9 @@ final class DeletedTopicManager {
             }
         }
         guard !report.topics.isEmpty || !report.commits.isEmpty else { return }
-        var request = AssignReplicasToDirsRequest(
-            brokerID: node.configuration.nodeID.rawValue, brokerEpoch: brokerEpoch.rawValue)
-        request.unknownTaggedFields = [report.field()]
+        let request = ReportDeletedTopicsRequest(
+            brokerID: node.configuration.nodeID.rawValue, brokerEpoch: brokerEpoch.rawValue,
+            report: report)
         isReportInFlight = true
         // The outcome does not matter: a later pass repeats the report unless the metadata contains it.
         channel.send(request, versions: 0...0, timeout: .seconds(5)) { [weak self] _ in

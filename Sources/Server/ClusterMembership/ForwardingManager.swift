@@ -2,6 +2,7 @@ package import Bytes
 internal import Configuration
 internal import Model
 internal import Ports
+internal import PrivateMessages
 package import RequestPipeline
 internal import ServerCore
 internal import Telemetry
@@ -146,7 +147,9 @@ package final class ForwardingManager {
     /// Sends the controller's response frame to the client. The frame is unchanged, unless the response must report
     /// the throttle time of this broker's request quota, or results that this broker has decided.
     private static func relay(_ frame: SharedBytes, to context: RequestContext) {
-        let type = MessageCatalogue.responses.first { $0.apiKey == context.header.apiKey }
+        let api = context.header.apiKey
+        let types = api.isPrivate ? PrivateMessageCatalogue.responses : MessageCatalogue.responses
+        let type = types.first { $0.apiKey == api }
         guard let type, let response = decode(type, frame, version: context.version) else {
             context.recordOutcome(errors: nil)
             return context.respond(pieces: [.bytes(frame)])

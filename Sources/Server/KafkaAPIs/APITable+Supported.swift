@@ -79,9 +79,23 @@ extension APITable {
                 GetTelemetrySubscriptionsHandler.handle),
             APIEntry(.pushTelemetry, 0...0, on: broker, PushTelemetryHandler.handle),
         ]
-        entries += ControllerAPIs.entries
-        return APITable(entries)
+        return APITable(entries + ControllerAPIs.entries + privateAPIs(on: broker))
     }()
+
+    /// The private APIs that do not run on the active controller.
+    private static func privateAPIs(on broker: [ListenerKind]) -> [APIEntry] {
+        [
+            APIEntry(
+                .describeNodeHealth, 0...0, on: [.broker, .controller],
+                DescribeNodeHealthHandler.handle),
+            APIEntry(.describeControllerHealth, 0...0, on: broker, DescribeControllerHealthHandler.handle),
+            APIEntry(.describeRemoteLogs, 0...0, on: broker, DescribeRemoteLogsHandler.handle),
+            APIEntry(.describeRemoteSizes, 0...0, on: broker, DescribeRemoteSizesHandler.handle),
+            APIEntry(.describeClusterMirrors, 0...0, on: broker, DescribeClusterMirrorsHandler.handle),
+            APIEntry(.alterClusterMirror, 0...0, on: broker, AlterClusterMirrorHandler.handle),
+            APIEntry(.describeMirrorProgress, 0...0, on: broker, DescribeMirrorProgressHandler.handle),
+        ]
+    }
 
     /// The transaction coordinator APIs, and WriteTxnMarkers, which the coordinator sends to partition leaders.
     private static func transactionAPIs(on broker: [ListenerKind]) -> [APIEntry] {

@@ -4,12 +4,12 @@ internal import LogStorage
 internal import Metadata
 internal import Model
 internal import Ports
+internal import PrivateMessages
 internal import ProducerState
 internal import Replicas
 internal import Replication
 internal import ServerCore
 internal import Wire
-internal import WireMessages
 
 /// The methods that send and handle requests about cluster mirrors. These requests are exchanged between the nodes of
 /// the destination cluster.
@@ -27,25 +27,26 @@ extension MirrorManager {
                     message: "This broker is starting or stopping, and cannot reach the controller."
                 ))
         }
-        let (field, bound) = (change.field(), LoopBound(completion, on: context.loop))
+        let bound = LoopBound(completion, on: context.loop)
         controlPlane.run { controlPlane in
-            controlPlane.sendExtension(field) { fields in
-                let result = Self.result(of: fields)
+            controlPlane.commit(CommitMirrorChangeRequest(change: change)) { outcome in
+                let result = Self.result(of: outcome)
                 bound.post { $0(result) }
             }
         }
     }
 
-    private static func result(of fields: Result<[RawTaggedField], PeerError>)
+    private static func result(of outcome: Result<CommitMirrorChangeResponse, PeerError>)
         -> ClusterMirrorChangeResult
     {
-        do {
-            return try ClusterMirrorChangeResult(in: fields.get())
-                ?? ClusterMirrorChangeResult(
-                    code: ErrorCode.policyViolation.rawValue,
-                    message: "The active controller has ignored the change. It must run a version "
-                        + "of Martlet with cluster mirrors, and the brokers need CLUSTER_ACTION.")
-        } catch {
+        switch outcome {
+        case .success(let response) where response.errorCode == .none: return response.result
+        case .success, .failure(.unsupportedVersion):
+            return ClusterMirrorChangeResult(
+                code: ErrorCode.policyViolation.rawValue,
+                message: "The active controller has not accepted the change. It must run a version "
+                    + "of Martlet with cluster mirrors, and the brokers need CLUSTER_ACTION.")
+        case .failure(let error):
             return ClusterMirrorChangeResult(
                 code: ErrorCode.notController.rawValue,
                 message: "The active controller cannot be reached: \(error).")
@@ -61,8 +62,7 @@ extension MirrorManager {
         guard !brokers.isEmpty else { return completion([]) }
         let collector = ResultCollector<ClusterMirrorReport>(
             count: brokers.count, finish: completion)
-        var request = DescribeClusterRequest()
-        request.unknownTaggedFields = [query.field()]
+        let request = DescribeMirrorProgressRequest(query: query)
         for (index, broker) in brokers.enumerated() {
             let failed = { (cause: String) in
                 let problem = "Broker \(broker.rawValue) has not reported its progress: \(cause)."
@@ -71,15 +71,13 @@ extension MirrorManager {
             if broker == context.nodeID {
                 reportOfBroker(for: query) { collector.record(index, $0) }
             } else if let channel = channels.channel(to: broker) {
-                channel.send(request, versions: 0...2, timeout: Self.queryTimeout) { result in
-                    do {
-                        let fields = try result.get().unknownTaggedFields
-                        guard let report = try ClusterMirrorReport(in: fields) else {
-                            return failed("it does not support cluster mirrors")
-                        }
-                        collector.record(index, report)
-                    } catch {
-                        failed("\(error)")
+                channel.send(request, versions: 0...0, timeout: Self.queryTimeout) { result in
+                    switch result {
+                    case .success(let response) where response.errorCode == .none:
+                        collector.record(index, response.report)
+                    case .success: failed("this broker lacks CLUSTER_ACTION")
+                    case .failure(.unsupportedVersion): failed("it does not support cluster mirrors")
+                    case .failure(let error): failed("\(error)")
                     }
                 }
             } else {

@@ -34,19 +34,19 @@ package struct APITable: Sendable {
 
     package init(_ entries: [APIEntry]) {
         self.entries = entries.sorted { $0.key.rawValue < $1.key.rawValue }
-        var index = [Int](repeating: -1, count: 128)
+        var index = [Int](repeating: -1, count: ApiKey.tableSize)
         for (position, entry) in self.entries.enumerated() {
-            precondition(index[Int(entry.key.rawValue)] < 0, "An API appears twice in the table.")
-            index[Int(entry.key.rawValue)] = position
+            guard let slot = entry.key.tableIndex, index[slot] < 0 else {
+                preconditionFailure("An API has an invalid key, or appears twice in the table.")
+            }
+            index[slot] = position
         }
         byKey = index
     }
 
     func entry(_ key: ApiKey, on listener: ListenerKind) -> APIEntry? {
-        guard byKey.indices.contains(Int(key.rawValue)), byKey[Int(key.rawValue)] >= 0 else {
-            return nil
-        }
-        let entry = entries[byKey[Int(key.rawValue)]]
+        guard let slot = key.tableIndex, byKey[slot] >= 0 else { return nil }
+        let entry = entries[byKey[slot]]
         return entry.listeners.contains(listener) ? entry : nil
     }
 }

@@ -89,7 +89,7 @@ extension ApiKey {
         switch self {
         case .fetch, .fetchSnapshot, .vote, .beginQuorumEpoch, .endQuorumEpoch, .updateRaftVoter,
             .brokerRegistration, .brokerHeartbeat, .controllerRegistration, .alterPartition,
-            .allocateProducerIds, .assignReplicasToDirs:
+            .allocateProducerIds, .assignReplicasToDirs, .reportDeletedTopics, .commitMirrorChange:
             true
         default: false
         }

@@ -314,9 +314,6 @@ extension RequestContext {
     package func recordOutcome(_ response: some ResponseMessage) {
         var errors = ResponseErrors()
         response.collectErrors(into: &errors)
-        if header.apiKey == .deleteTopics || header.apiKey == .describeCluster {
-            AuditedActions.collectCommandError(of: response, into: &errors)
-        }
         recordOutcome(errors: errors)
     }
 

@@ -38,12 +38,14 @@ package enum RequestEntryLimits {
         // A broker reports all its partitions at once, with several entries for each.
         .alterPartition: ByteReader.elementBudgetDefault,
         .assignReplicasToDirs: ByteReader.elementBudgetDefault,
+        .commitMirrorChange: ByteReader.elementBudgetDefault,
     ]
 
     /// The APIs whose long strings are values, such as certificates or offset metadata, rather than names that a
     /// handler copies for each entry.
     private static let withLongValues: Set<ApiKey> = [
         .alterConfigs, .incrementalAlterConfigs, .createTopics, .offsetCommit, .txnOffsetCommit,
+        .alterClusterMirror, .commitMirrorChange,
     ]
 
     /// The number of entries that a request of `api` may have.

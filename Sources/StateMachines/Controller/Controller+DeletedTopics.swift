@@ -58,15 +58,15 @@ extension Controller {
     ///   - isVisible: Returns whether the client may describe the named topic.
     public func listDeletedTopics(
         id: TopicID? = nil, isVisible: (Identifier) -> Bool = { _ in true }
-    ) -> [DeletedTopicsResult.DeletedTopicListing] {
+    ) -> [DeletedTopicListing] {
         let topics = (id.map { [$0] } ?? image.deletedTopicIDs).compactMap {
             image.deletedTopic($0)
         }
-        var listings: [DeletedTopicsResult.DeletedTopicListing] = []
+        var listings: [DeletedTopicListing] = []
         for topic in topics
         where (id != nil || topic.restore?.phase != .restored) && isVisible(topic.name) {
             guard let copies = DeletedTopicCopies(of: topic) else { continue }
-            var listing = DeletedTopicsResult.DeletedTopicListing(
+            var listing = DeletedTopicListing(
                 name: topic.name, topicID: topic.id.uuid, deletedAtMs: copies.layout.deletedAtMs,
                 expiresAtMs: (topic.retainedSince + deletedTopicRetention).rawValue,
                 partitionCount: Int32(copies.layout.partitions.count), sizeBytes: copies.sizeBytes,

@@ -86,7 +86,7 @@ extension Admin {
             endpoints: endpoints)
     }
 
-    /// Returns the API versions and features of `node`, or of any server if `node` is nil.
+    /// Returns the versions of Kafka's APIs and the features of `node`, or of any server if `node` is nil.
     public func apiVersions(
         of node: BrokerID? = nil
     ) async throws(ClientError) -> NodeApiVersions {
@@ -104,7 +104,7 @@ extension Admin {
             finalized[feature.name] = feature.maxVersionLevel
         }
         return NodeApiVersions(
-            entries: response.apiKeys.map {
+            entries: response.apiKeys.filter { !ApiKey(rawValue: $0.apiKey).isPrivate }.map {
                 NodeApiVersions.Entry(key: $0.apiKey, min: $0.minVersion, max: $0.maxVersion)
             },
             supportedFeatures: supported, finalizedFeatures: finalized,

@@ -2,6 +2,7 @@ internal import Bytes
 public import ClientCore
 internal import InternalRecords
 public import Model
+internal import PrivateMessages
 internal import Wire
 internal import WireMessages
 
@@ -21,7 +22,7 @@ public struct DeletedTopicDescription: Sendable {
     /// True while the topic is being undeleted.
     public let isRestoring: Bool
 
-    fileprivate init(_ listing: DeletedTopicsResult.DeletedTopicListing) {
+    fileprivate init(_ listing: DeletedTopicListing) {
         name = listing.name
         id = TopicID(listing.topicID)
         deletedAt = Timestamp(listing.deletedAtMs)
@@ -41,14 +42,13 @@ extension Admin {
     /// Returns the deleted topics that the client may describe, sorted by name. The latest deletion of a name comes
     /// first.
     public func listDeletedTopics() async throws(ClientError) -> [DeletedTopicDescription] {
-        try await run(.list, "listing deleted topics").topics.map { DeletedTopicDescription($0) }
+        try await run(ListDeletedTopicsRequest(), "listing deleted topics").topics.map { DeletedTopicDescription($0) }
     }
 
     /// Releases the logs of a deleted topic, which then can no longer be undeleted.
     public func purgeDeletedTopic(id: TopicID) async throws(ClientError) {
         do {
-            _ = try await run(
-                .purge, "purging a deleted topic", DeletedTopicsCommand(topicID: id.uuid))
+            _ = try await run(PurgeDeletedTopicRequest(topicID: id.uuid), "purging a deleted topic")
         } catch .rejected(.resourceNotFound, _) {
             // The topic has expired, or an earlier attempt whose response was lost has purged it.
             return
@@ -74,11 +74,10 @@ extension Admin {
         }
         let start = await now()
         _ = try await run(
-            .undelete, operation,
-            DeletedTopicsCommand(
-                topicID: id.uuid, newName: newName ?? "", allowsDataLoss: allowsDataLoss))
+            UndeleteTopicRequest(
+                topicID: id.uuid, newName: newName ?? "", allowsDataLoss: allowsDataLoss), operation)
         while await now() - start < limit {
-            let topic = try await run(.list, operation, DeletedTopicsCommand(topicID: id.uuid))
+            let topic = try await run(ListDeletedTopicsRequest(topicID: id.uuid), operation)
                 .topics.first
             switch topic?.phase {
             case .restoring: await sleep(for: Self.undeletionPollInterval)
@@ -115,34 +114,19 @@ extension Admin {
         }
     }
 
-    /// Sends a command to the active controller, in a DeleteTopics request that deletes nothing.
-    private func run(
-        _ action: DeletedTopicsAction, _ operation: String,
-        _ parameters: DeletedTopicsCommand = DeletedTopicsCommand()
-    ) async throws(ClientError) -> DeletedTopicsResult {
-        var command = parameters
-        command.actionCode = action.rawValue
-        let field = command.field()
-        return try await retrying(operation) { limit throws(ClientError) -> DeletedTopicsResult in
-            var request = DeleteTopicsRequest()
-            request.timeoutMs = LoopAdmin.serverTimeout(limit)
-            request.unknownTaggedFields = [field]
-            let response = try await send(request, to: .controller, versions: 4...6, within: limit)
-            let result: DeletedTopicsResult?
-            do throws(DecodeError) {
-                result = try DeletedTopicsResult(in: response.message.unknownTaggedFields)
-            } catch {
-                throw .malformedResponse(api: "DeleteTopics", error)
-            }
-            guard let result else {
-                throw .rejected(
-                    .policyViolation,
-                    message: "The active controller does not retain deleted topics. Deleted topics "
-                        + "can be listed and undeleted only if the controller runs Martlet, not Apache Kafka."
-                )
-            }
-            try ErrorCode(rawValue: result.code).check(result.message)
-            return result
+    /// Sends a request about deleted topics to the active controller, and throws the error in the response.
+    private func run<Request: RequestMessage>(_ request: Request, _ operation: String)
+        async throws(ClientError) -> Request.Response
+    {
+        try await retrying(operation) { limit throws(ClientError) -> Request.Response in
+            let response = try await sendPrivate(
+                request, to: .controller, within: limit,
+                requirement: "Deleted topics can be listed and undeleted only if the controller "
+                    + "runs Martlet, and the brokers do too. Upgrade these nodes.")
+            var errors = ResponseErrors()
+            response.collectErrors(into: &errors)
+            if let error = errors.entries.first { try error.code.check(error.message) }
+            return response
         }
     }
 }

@@ -3,9 +3,9 @@ package import ClientRuntime
 package import Health
 package import Model
 internal import Platform
+internal import PrivateMessages
 internal import TextFormats
 internal import Wire
-internal import WireMessages
 
 extension Admin {
     /// Requests the health data that a broker reports about itself. For a broker that runs Apache Kafka, the result
@@ -15,14 +15,17 @@ extension Admin {
     package func observeNode(_ id: BrokerID, probingLinksSince start: Instant? = nil)
         async throws(ClientError) -> NodeHealthData
     {
-        let query = LogDirsQuery(tag: NodeHealthData.tag, subjects: Self.linkSubjects(since: start))
+        let request = DescribeNodeHealthRequest(linkProbeAgeMaxMs: Self.probeAgeMax(since: start))
+        func healthData(in response: DescribeNodeHealthResponse) -> NodeHealthData? {
+            NodeHealthData(JSONValue(bytes: response.healthData) ?? .null)
+        }
         // A new leader of a tiered partition starts to load the remote log metadata when it receives the first request,
         // so repeat the query until the metadata is loaded.
-        let json = try await query.send(to: .node(id), using: self) { json in
-            NodeHealthData(json)?.tieredPartitions.contains(where: \.isLoading) != true
+        let response = try await query(request, on: id) {
+            healthData(in: $0)?.tieredPartitions.contains(where: \.isLoading) != true
         }
-        guard let json else { return try await observeKafkaBroker(id) }
-        guard let node = NodeHealthData(json), node.id == id else {
+        guard let response else { return try await observeKafkaBroker(id) }
+        guard let node = healthData(in: response), node.id == id else {
             throw .rejected(
                 .unknownServerError,
                 message:
@@ -38,15 +41,15 @@ extension Admin {
     func observeControllers(
         _ ids: [BrokerID], through broker: BrokerID, probingLinksSince start: Instant
     ) async throws(ClientError) -> [BrokerID: NodeResponse]? {
-        let query = LogDirsQuery(
-            tag: NodeHealthData.controllersTag,
-            subjects: ids.map { String($0.rawValue) } + Self.linkSubjects(since: start))
-        let json = try await query.send(to: .node(broker), using: self) { _ in true }
-        return json.map { NodeResponse.relayed(in: $0) }
+        let request = DescribeControllerHealthRequest(
+            controllerIDs: ids.map(\.rawValue), linkProbeAgeMaxMs: Self.probeAgeMax(since: start))
+        let response = try await query(request, on: broker) { _ in true }
+        return response.map { NodeResponse.relayed(in: JSONValue(bytes: $0.responses) ?? .null) }
     }
 
-    private static func linkSubjects(since start: Instant?) -> [String] {
-        start.map { [LinkProbe.subject(ageMax: SystemClock.monotonic() - $0)] } ?? []
+    /// Returns the value of the request field `LinkProbeAgeMaxMs`.
+    private static func probeAgeMax(since start: Instant?) -> Int32 {
+        start.map { Int32(clamping: (SystemClock.monotonic() - $0).inMilliseconds) } ?? -1
     }
 
     private func observeKafkaBroker(_ id: BrokerID) async throws(ClientError) -> NodeHealthData {

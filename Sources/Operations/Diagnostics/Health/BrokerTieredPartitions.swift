@@ -1,6 +1,7 @@
 package import ClientRuntime
 package import Health
 package import Model
+internal import PrivateMessages
 internal import TextFormats
 
 /// One broker's report of the tiered partitions that it leads.
@@ -16,16 +17,20 @@ package struct BrokerTieredPartitions: Sendable {
     package static func fetch(
         _ topics: [Identifier], from brokers: some Sequence<BrokerID>, using admin: Admin
     ) async -> [BrokerTieredPartitions] {
-        let query = LogDirsQuery.partitions(of: topics)
+        let request = DescribeRemoteLogsRequest(topics: topics)
         return await concurrently(Set(brokers).subtracting([.none]).sorted()) {
             broker throws(ClientError) -> [TieredPartitionStatus] in
             // Repeat the query while a partition is loading. A new leader starts to load the remote log metadata only
             // when it receives the first request.
-            let json = try await query.send(to: .node(broker), using: admin) { json in
-                !(json.array ?? []).contains { TieredPartitionStatus($0)?.isLoading == true }
+            let response = try await admin.query(request, on: broker) {
+                !statuses(in: $0).contains(where: \.isLoading)
             }
-            return (json?.array ?? []).compactMap { TieredPartitionStatus($0) }
+            return response.map(statuses) ?? []
         }.map { BrokerTieredPartitions(broker: $0, result: $1) }
+    }
+
+    private static func statuses(in response: DescribeRemoteLogsResponse) -> [TieredPartitionStatus] {
+        (JSONValue(bytes: response.statuses)?.array ?? []).compactMap { TieredPartitionStatus($0) }
     }
 }
 

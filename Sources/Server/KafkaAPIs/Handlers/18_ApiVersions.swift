@@ -11,7 +11,7 @@ internal import WireMessages
 /// The handler for ApiVersions (v0 to v5), which returns the supported version range of each API (KIP-35).
 ///
 /// A request in an unsupported version receives a v0 response with UNSUPPORTED_VERSION and the supported range of
-/// ApiVersions, so that the client can retry.
+/// ApiVersions, so that the client can retry. Only Martlet's own nodes and clients receive the keys of the private APIs.
 ///
 /// - v3: adds the client's software name and version (KIP-511), and returns feature levels (KIP-584).
 /// - v4: includes features whose minimum level is 0.
@@ -45,8 +45,9 @@ enum ApiVersionsHandler {
                 name: request.clientSoftwareName, version: request.clientSoftwareVersion)
         }
         scope.connection?.identity.login?.recordApiVersionsSent()
-        var response = Self.response(scope, table)
-        if request.clientSoftwareName == PeerAPIVersions.softwareName {
+        let isFromMartlet = request.clientSoftwareName == PeerAPIVersions.softwareName
+        var response = Self.response(scope, table, includesPrivateAPIs: isFromMartlet)
+        if isFromMartlet {
             let node = scope.shard.context.node
             let identity = NodeIdentity(
                 nodeID: node.configuration.nodeID, clusterID: node.clusterID)
@@ -74,11 +75,13 @@ enum ApiVersionsHandler {
         return isExpectedNode ? nil : .rebootstrapRequired
     }
 
-    private static func response(_ scope: RequestScope, _ table: APITable) -> ApiVersionsResponse {
+    private static func response(_ scope: RequestScope, _ table: APITable, includesPrivateAPIs: Bool) -> ApiVersionsResponse {
         var response = ApiVersionsResponse()
         let listener = scope.context.listener.kind
         for entry in table.entries where entry.listeners.contains(listener) {
-            guard let versions = versions(of: entry, on: listener, scope.shard) else { continue }
+            guard includesPrivateAPIs || !entry.key.isPrivate,
+                let versions = versions(of: entry, on: listener, scope.shard)
+            else { continue }
             var advertised = ApiVersionsResponse.ApiVersion()
             advertised.apiKey = entry.key.rawValue
             advertised.minVersion =

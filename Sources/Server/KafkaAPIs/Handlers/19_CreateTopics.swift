@@ -41,24 +41,33 @@ enum CreateTopicsHandler {
         completion: @escaping (CreateTopicsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
-            var created = NewTopic(
+            NewTopic(
                 name: topic.name, partitions: topic.numPartitions,
                 replicationFactor: topic.replicationFactor,
                 assignments: topic.assignments.map {
                     (partition: $0.partitionIndex, replicas: $0.brokerIDs.map { BrokerID($0) })
                 },
                 configs: topic.configs.map { (name: $0.name, value: $0.value) })
-            created.attachment = topic.attachment
-            return created
         }
+        create(
+            topics, options: (request.timeoutMs, request.validateOnly), driver, quota,
+            access: access, node: node, completion: completion)
+    }
+
+    /// Creates `topics`, and responds with a result for each.
+    static func create(
+        _ topics: [NewTopic], options: (timeoutMs: Int32, validateOnly: Bool),
+        _ driver: ControllerDriver, _ quota: ControllerMutationQuota?, access: RequestAuthorizer?,
+        node: Node?, completion: @escaping (CreateTopicsResponse) -> Void
+    ) {
         driver.execute(
-            commitTimeout: Duration(timeoutMs: request.timeoutMs),
+            commitTimeout: Duration(timeoutMs: options.timeoutMs),
             onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
         ) { (controller, _) -> ControllerResult<[TopicResult<CreatedTopic>]> in
             var memory = PartitionMemoryCheck(
                 on: node, image: controller.image, newTopics: topics.map(\.name))
             let created = controller.createTopics(
-                topics, validateOnly: request.validateOnly,
+                topics, validateOnly: options.validateOnly,
                 isWithinQuota: { memory.allows($0, quota: quota) },
                 isVisible: { access.canSee(.topic, $0) })
             return memory.reportingRejections(in: created)

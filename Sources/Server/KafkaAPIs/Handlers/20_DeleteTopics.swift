@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Controller
-internal import InternalRecords
 internal import KRaftServer
 internal import Metadata
 internal import Model
@@ -16,8 +15,6 @@ internal import WireMessages
 /// - v3: returns TOPIC_DELETION_DISABLED instead of INVALID_REQUEST if deletion is disabled.
 /// - v5: returns THROTTLING_QUOTA_EXCEEDED if the client exceeds its mutation quota (KIP-599).
 /// - v6: can identify topics by ID (KIP-516).
-///
-/// A request with a `DeletedTopicsCommand` in a tagged field deletes nothing and goes to `DeletedTopicsHandler`.
 enum DeleteTopicsHandler {
     @Sendable static func handler(
         for scope: RequestScope
@@ -25,25 +22,7 @@ enum DeleteTopicsHandler {
         let (access, context, node) = (scope.access, scope.context, scope.shard.context.node)
         return { request, version, driver, completion in
             let quota = ControllerMutationQuota(of: context, node, driver, strictFrom: 5)
-            func respond(_ result: DeletedTopicsResult) {
-                var response = DeleteTopicsResponse()
-                response.throttleTimeMs = quota.throttleTimeMs
-                response.unknownTaggedFields = [result.field()]
-                completion(response)
-            }
-            do throws(DecodeError) {
-                guard let command = try DeletedTopicsCommand(in: request.unknownTaggedFields) else {
-                    return handle(
-                        request, version: version, driver, access, quota, completion: completion)
-                }
-                DeletedTopicsHandler.handle(
-                    command, driver, access, quota, node: node, completion: respond)
-            } catch {
-                respond(
-                    DeletedTopicsResult(
-                        code: ErrorCode.invalidRequest.rawValue,
-                        message: "The command is malformed: \(error)."))
-            }
+            handle(request, version: version, driver, access, quota, completion: completion)
         }
     }
 

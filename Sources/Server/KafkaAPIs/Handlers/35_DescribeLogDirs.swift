@@ -18,36 +18,12 @@ internal import WireMessages
 ///
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
 /// - v5: returns whether a directory is cordoned (KIP-1066).
-///
-/// A client can set a Martlet-specific tagged field to request one of these reports instead:
-///
-/// - The health data of this node (docs/design/health.md).
-/// - The health data of the dedicated controllers.
-/// - The status of the tiered partitions.
-/// - The size of deleted topics in remote storage (docs/design/tiered-storage.md).
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        if let field = request.unknownTaggedFields.first(where: { $0.tag == NodeHealthData.tag }) {
-            return describeHealth(field.data, scope)
-        }
-        let controllersTag = NodeHealthData.controllersTag
-        if let field = request.unknownTaggedFields.first(where: { $0.tag == controllersTag }) {
-            return describeControllers(field.data, scope)
-        }
-        if let field = request.unknownTaggedFields.first(where: {
-            $0.tag == DescribeLogDirsRequest.remoteLogsTag
-        }) {
-            return describeRemoteLogs(of: field.data, scope)
-        }
-        if let field = request.unknownTaggedFields.first(where: {
-            $0.tag == DescribeLogDirsRequest.deletedTopicsTag
-        }) {
-            return describeRemoteSizes(ofDeletedTopics: field.data, scope)
-        }
         let requested = request.topics.map { topics in
             Set(
                 topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.topic, $0) } }

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import ClusterMembership
-internal import Health
 internal import KRaftServer
 internal import Model
 internal import Ports
@@ -16,9 +15,6 @@ internal import WireMessages
 ///
 /// - v1: returns the last fetch time and last caught-up time of each replica (KIP-836).
 /// - v2: returns directory IDs and the endpoints of the voters (KIP-853).
-///
-/// If the request has the Martlet-specific tagged field `NodeHealthData.tag`, the controller responds with its own
-/// health data instead of the quorum's state (docs/design/health.md).
 enum DescribeQuorumHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeQuorumRequest = try scope.request()
@@ -26,13 +22,6 @@ enum DescribeQuorumHandler {
         guard scope.context.listener.kind == .controller else {
             scope.forward()
             return
-        }
-        if let query = request.unknownTaggedFields.first(where: { $0.tag == NodeHealthData.tag }) {
-            return scope.shard.observeNode(query.data, with: []) { field in
-                var response = DescribeQuorumResponse(errorMessage: nil, topics: [])
-                response.unknownTaggedFields = [field]
-                context.respond(response)
-            }
         }
         let isMetadataPartition =
             request.topics.count == 1 && request.topics[0].topicName == QuorumProtocol.topic

@@ -12,16 +12,12 @@ internal import WireMessages
 ///
 /// - v1: adds the endpoint type, so that a controller listener can return the controllers (KIP-919).
 /// - v2: can include fenced brokers (KIP-1073).
-///
-/// Martlet also uses a tagged field of DescribeCluster to carry its own cluster mirroring messages. This handler passes
-/// requests with that field to `ClusterMirrorHandler`.
 enum DescribeClusterHandler {
     private static let brokersType: Int8 = 1
     private static let controllersType: Int8 = 2
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeClusterRequest = try scope.request()
-        guard try !ClusterMirrorHandler.handle(request, scope) else { return }
         let listener = scope.context.listener
         var response = DescribeClusterResponse()
         let supportedType = listener.kind == .broker ? brokersType : controllersType

@@ -1,23 +1,17 @@
 internal import Bytes
 internal import Controller
-internal import InternalRecords
 internal import KRaftServer
 internal import Model
 internal import Wire
 internal import WireMessages
 
 /// The handler for AssignReplicasToDirs (v0), with which a broker reports the log directories of its replicas to the
-/// active controller (KIP-858). A Martlet broker also uses it to send a `DeletedTopicReport` or a
-/// `ClusterMirrorChange` in a tagged field.
+/// active controller (KIP-858).
 enum AssignReplicasToDirsHandler {
     static func handle(
         _ request: AssignReplicasToDirsRequest, version: Int16, _ driver: ControllerDriver,
         completion: @escaping (AssignReplicasToDirsResponse) -> Void
     ) {
-        guard !request.unknownTaggedFields.contains(where: { $0.tag == DeletedTopicReport.tag })
-        else { return handleDeletedTopicReport(request, driver, completion: completion) }
-        guard !request.unknownTaggedFields.contains(where: { $0.tag == ClusterMirrorChange.tag })
-        else { return ClusterMirrorHandler.handle(request, driver, completion: completion) }
         var assignments: [DirectoryAssignment] = []
         for directory in request.directories {
             for topic in directory.topics {
@@ -38,25 +32,6 @@ enum AssignReplicasToDirsHandler {
             case .failure(let error):
                 completion(AssignReplicasToDirsResponse(errorCode: error.code))
             }
-        }
-    }
-
-    private static func handleDeletedTopicReport(
-        _ request: AssignReplicasToDirsRequest, _ driver: ControllerDriver,
-        completion: @escaping (AssignReplicasToDirsResponse) -> Void
-    ) {
-        driver.execute { (controller, _) throws(ControllerError) -> ControllerResult<Void> in
-            let report: DeletedTopicReport?
-            do throws(DecodeError) {
-                report = try DeletedTopicReport(in: request.unknownTaggedFields)
-            } catch {
-                throw ControllerError(.invalidRequest, "The report is malformed: \(error).")
-            }
-            return try controller.reportDeletedTopics(
-                report ?? DeletedTopicReport(), by: BrokerID(request.brokerID),
-                epoch: BrokerEpoch(request.brokerEpoch))
-        } completion: { outcome in
-            completion(AssignReplicasToDirsResponse(errorCode: outcome.rejection?.code ?? .none))
         }
     }
 

@@ -5,6 +5,7 @@ internal import KRaftServer
 internal import Metadata
 internal import Model
 internal import Ports
+internal import PrivateMessages
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
@@ -24,6 +25,8 @@ enum ControllerAPIs {
             entry(.allocateProducerIds, 0...0, AllocateProducerIdsHandler.handle),
             entry(.controllerRegistration, 0...0, ControllerRegistrationHandler.handle),
             entry(.assignReplicasToDirs, 0...0, AssignReplicasToDirsHandler.handle),
+            entry(.reportDeletedTopics, 0...0, ReportDeletedTopicsHandler.handle),
+            entry(.commitMirrorChange, 0...0, CommitMirrorChangeHandler.handle),
         ]
 
     private static let forwarded: [APIEntry] = [
@@ -61,6 +64,10 @@ enum ControllerAPIs {
         adminEntry(.updateFeatures, 0...2, UpdateFeaturesHandler.handle),
         adminEntry(.unregisterBroker, 0...0, UnregisterBrokerHandler.handle),
         adminEntry(.unregisterController, 0...0, UnregisterControllerHandler.handle),
+        adminEntry(.attachTopic, 0...0, by: AttachTopicHandler.handler),
+        adminEntry(.listDeletedTopics, 0...0, by: ListDeletedTopicsHandler.handler),
+        adminEntry(.undeleteTopic, 0...0, by: UndeleteTopicHandler.handler),
+        adminEntry(.purgeDeletedTopic, 0...0, by: PurgeDeletedTopicHandler.handler),
     ]
 
     typealias Handler<Request: RequestMessage> =

@@ -114,9 +114,7 @@ extension AuthorizationGate {
         .createTopics: .checking(CreateTopicsRequest.self) { request, _, access in
             guard !access.isAllowed(.create) else { return .allowed }
             let denied = request.topics.extractDenied {
-                // A request can choose the ID of a new topic, in the field `attachment`. Choosing the ID requires the
-                // CREATE permission on the cluster, so deny such a topic even if the client has CREATE on the topic.
-                $0.attachment == nil && access.authorize(.create, .topic, $0.name)
+                access.authorize(.create, .topic, $0.name)
             }
             return .partiallyDenied { response in
                 response.topics += denied.map {

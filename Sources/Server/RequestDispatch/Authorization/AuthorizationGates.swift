@@ -1,5 +1,4 @@
 internal import Balancing
-internal import Health
 internal import Metadata
 internal import Model
 internal import RequestPipeline
@@ -25,7 +24,7 @@ extension AuthorizationGate {
         ]
         for gates in [
             records, partitionQueries, groups, transactions, shareGroups, shareState, streamsGroups,
-            topics, cluster, security, configs, interNode,
+            topics, cluster, security, configs, interNode, privateAPIs,
         ] {
             all.merge(gates) { _, _ in preconditionFailure("An API has more than one gate.") }
         }
@@ -87,16 +86,7 @@ extension AuthorizationGate {
             }
             return .denied(response)
         },
-        // A broker requests health data from a controller by sending DescribeQuorum with a tagged field. Such a request
-        // requires ClusterAction instead of Describe, so that brokers need no permission besides ClusterAction.
-        .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
-            let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeHealthData.tag }
-            guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }
-            var response = DescribeQuorumResponse()
-            response.errorCode = .clusterAuthorizationFailed
-            response.errorMessage = clusterDenial
-            return .denied(response)
-        },
+        .describeQuorum: .cluster(DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
         .updateFeatures: .cluster(
             UpdateFeaturesRequest.self, .alter, \.errorCode, \.errorMessage),
         .unregisterBroker: .cluster(

@@ -2,6 +2,7 @@ package import Bytes
 internal import Configuration
 internal import InternalRecords
 internal import Model
+internal import PrivateMessages
 internal import Settings
 package import Wire
 internal import WireMessages
@@ -25,7 +26,7 @@ package enum AuditedActions {
     }
 
     private static let table = Dictionary(
-        uniqueKeysWithValues: topics + groups + security + configs + cluster + mirrors)
+        uniqueKeysWithValues: topics + groups + security + configs + cluster + privateAPIs)
 
     private static func entry<Request: RequestMessage>(
         _ type: Request.Type, _ describe: @escaping @Sendable (Request) -> [String]
@@ -52,7 +53,7 @@ package enum AuditedActions {
             let names =
                 request.topicNames.map(\.text)
                 + request.topics.map { $0.name?.text ?? "with ID \($0.topicID)" }
-            return names.map { "delete topic \($0)" } + deletedTopicActions(in: request)
+            return names.map { "delete topic \($0)" }
         },
         entry(CreatePartitionsRequest.self) { request in
             request.validateOnly
@@ -182,8 +183,14 @@ package enum AuditedActions {
         entry(RemoveRaftVoterRequest.self) { ["remove voter \($0.voterID)"] },
     ]
 
-    private static let mirrors: [(ApiKey, Describe)] = [
-        entry(DescribeClusterRequest.self) { mirrorActions(in: $0) }
+    private static let privateAPIs: [(ApiKey, Describe)] = [
+        entry(AttachTopicRequest.self) { ["attach topic \($0.name) with ID \($0.topicID)"] },
+        entry(UndeleteTopicRequest.self) {
+            let newName = $0.newName.isEmpty ? "" : " as \($0.newName)"
+            return ["undelete the deleted topic with ID \($0.topicID)" + newName]
+        },
+        entry(PurgeDeletedTopicRequest.self) { ["purge the deleted topic with ID \($0.topicID)"] },
+        entry(AlterClusterMirrorRequest.self) { actions(of: $0.command) },
     ]
 
     private static let topicResourceType: Int8 = 2
@@ -210,37 +217,10 @@ package enum AuditedActions {
         return setting?.isSensitive == false
     }
 
-    /// Returns the audit log's description of a command that undeletes or purges a deleted topic. The list is empty if
-    /// the request has no such command.
-    private static func deletedTopicActions(in request: DeleteTopicsRequest) -> [String] {
-        do throws(DecodeError) {
-            guard let command = try DeletedTopicsCommand(in: request.unknownTaggedFields) else {
-                return []
-            }
-            let topic = "the deleted topic with ID \(command.topicID)"
-            switch DeletedTopicsAction(rawValue: command.actionCode) {
-            case .undelete:
-                return [
-                    "undelete \(topic)" + (command.newName.isEmpty ? "" : " as \(command.newName)")
-                ]
-            case .purge: return ["purge \(topic)"]
-            case .list, nil: return []
-            }
-        } catch {
-            return ["malformed command: \(error)"]
-        }
-    }
-
-    /// Returns the audit log's description of a command that changes a cluster mirror. The list is empty if the request
-    /// has no such command.
-    private static func mirrorActions(in request: DescribeClusterRequest) -> [String] {
-        let command: ClusterMirrorCommand?
-        do throws(DecodeError) {
-            command = try ClusterMirrorCommand(in: request.unknownTaggedFields)
-        } catch {
-            return ["malformed command: \(error)"]
-        }
-        guard let command, !command.isDryRun else { return [] }
+    /// Returns the audit log's description of a command about a cluster mirror. The list is empty if the command
+    /// changes nothing.
+    private static func actions(of command: ClusterMirrorCommand) -> [String] {
+        guard !command.isDryRun else { return [] }
         let verb: String
         switch ClusterMirrorAction(rawValue: command.actionCode) {
         case .describe, .verifySwitch, nil: return []
@@ -260,26 +240,6 @@ package enum AuditedActions {
         ]
         let details = lists.filter { !$1.isEmpty }.map { "; \($0) \($1.joined(separator: ","))" }
         return ["\(verb) mirror \(command.mirrorName)" + details.joined()]
-    }
-
-    /// Adds the error of a Martlet-specific command to `errors`. These commands manage deleted topics or cluster
-    /// mirrors. Their responses carry the error in a tagged field, and not in a standard error field.
-    static func collectCommandError(
-        of response: some ResponseMessage, into errors: inout ResponseErrors
-    ) {
-        do throws(DecodeError) {
-            if let response = response as? DeleteTopicsResponse,
-                let result = try DeletedTopicsResult(in: response.unknownTaggedFields)
-            {
-                errors.add(ErrorCode(rawValue: result.code), message: result.message)
-            } else if let response = response as? DescribeClusterResponse,
-                let result = try ClusterMirrorResult(in: response.unknownTaggedFields)
-            {
-                errors.add(ErrorCode(rawValue: result.code), message: result.message)
-            }
-        } catch {
-            errors.add(.unknownServerError, message: "\(error)")
-        }
     }
 
     private static func acl(

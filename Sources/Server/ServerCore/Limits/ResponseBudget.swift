@@ -149,6 +149,6 @@ extension ApiKey {
         .describeLogDirs, .describeProducers, .describeAcls, .describeClientQuotas,
         .describeUserScramCredentials, .describeDelegationToken, .listGroups, .describeGroups,
         .consumerGroupDescribe, .shareGroupDescribe, .streamsGroupDescribe, .offsetFetch,
-        .describeShareGroupOffsets, .listTransactions, .describeTransactions,
+        .describeShareGroupOffsets, .listTransactions, .describeTransactions, .describeRemoteLogs, .describeControllerHealth,
     ]
 }

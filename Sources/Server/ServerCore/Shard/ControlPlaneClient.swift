@@ -1,6 +1,6 @@
 public import Model
+public import PrivateMessages
 public import Replication
-public import Wire
 public import WireMessages
 
 /// The operations that the components of a shard request from the node's control plane.
@@ -13,12 +13,10 @@ public protocol ControlPlaneClient: AnyObject, SendableMetatype {
     func assign(_ key: PartitionKey, to directory: DirectoryID)
     /// Reports to the active controller that a transaction which wrote to a deleted topic was committed.
     func reportCommit(of producer: ProducerID, inDeletedTopic topic: TopicID)
-    /// Sends a Martlet-specific message to the active controller. The message travels as a tagged field of an
-    /// AssignReplicasToDirs request that contains no assignments. `completion` receives the tagged fields of the
-    /// response.
-    func sendExtension(
-        _ field: RawTaggedField,
-        _ completion: @escaping (Result<[RawTaggedField], PeerError>) -> Void
+    /// Sends a change of a cluster mirror to the active controller.
+    func commit(
+        _ request: CommitMirrorChangeRequest,
+        _ completion: @escaping (Result<CommitMirrorChangeResponse, PeerError>) -> Void
     )
     /// Reports a failed log directory with the next heartbeat.
     func directoryFailed(_ id: DirectoryID)

@@ -2,6 +2,7 @@ internal import ClientRuntime
 internal import InternalRecords
 public import Model
 internal import Ports
+internal import PrivateMessages
 internal import Wire
 internal import WireMessages
 
@@ -43,18 +44,27 @@ public final class SimulatedAdmin: @unchecked Sendable {
         attachment: (id: TopicID, leaderEpoch: LeaderEpoch)? = nil,
         then: @escaping () -> Void = {}
     ) {
-        let topic = NewTopic(
-            name: name, partitionCount: partitionCount, replicationFactor: replicationFactor,
-            configs: settings.map { ConfigSetting($0, $1) })
-        var request = NewTopic.request(creating: [topic])
-        if let attachment { request.topics[0].attachment = attachment }
-        request.timeoutMs = Self.serverTimeout
-        perform("create \(name)", request, to: node.map { .node($0) } ?? .any) { [self] response in
-            let error = response.topics.first?.errorCode ?? .unknownServerError
+        let destination = node.map { RequestDestination.node($0) } ?? .any
+        let handle = { [self] (error: ErrorCode) -> ErrorCode in
             guard error == .none || error == .topicAlreadyExists else { return error }
             topics.insert(name)
             then()
             return .none
+        }
+        if let attachment {
+            let request = AttachTopicRequest(
+                name: name, topicID: attachment.id.uuid, leaderEpoch: attachment.leaderEpoch.rawValue,
+                numPartitions: partitionCount, replicationFactor: replicationFactor,
+                configs: settings.map { .init(name: $0, value: $1) }, timeoutMs: Self.serverTimeout)
+            return perform("attach \(name)", request, to: destination) { handle($0.errorCode) }
+        }
+        let topic = NewTopic(
+            name: name, partitionCount: partitionCount, replicationFactor: replicationFactor,
+            configs: settings.map { ConfigSetting($0, $1) })
+        var request = NewTopic.request(creating: [topic])
+        request.timeoutMs = Self.serverTimeout
+        perform("create \(name)", request, to: destination) {
+            handle($0.topics.first?.errorCode ?? .unknownServerError)
         }
     }
 
@@ -76,10 +86,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Requests the undeletion of a deleted topic. The request is not retried, and the cluster may reject it.
     func undeleteTopic(_ id: TopicID) {
-        var command = DeletedTopicsCommand(topicID: id.uuid)
-        command.actionCode = DeletedTopicsAction.undelete.rawValue
-        var request = DeleteTopicsRequest(timeoutMs: Self.serverTimeout)
-        request.unknownTaggedFields = [command.field()]
+        let request = UndeleteTopicRequest(topicID: id.uuid)
         perform("undelete \(id)", request, attemptsMax: 1) { _ in .none }
     }
 

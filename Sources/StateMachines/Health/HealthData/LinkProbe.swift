@@ -25,26 +25,18 @@ package struct LinkProbe: Hashable, Sendable {
         }
     }
 
-    private static let subjectPrefix = "links="
     /// The shortest time between two probes of one target. It limits the handshakes that a client can cause.
     fileprivate static let intervalMin = Duration.milliseconds(200)
 
     package let target: Target
     package let outcome: Outcome
 
-    /// Returns the subject that adds link probes to a request for health data.
+    /// Returns the maximum age of the probes in the response to a request for health data, or nil if the request needs
+    /// no probes. The result is at least `intervalMin`, so that a probe that is too recent to be repeated counts.
     ///
-    /// - Parameter ageMax: The time since the tool began its inspection. The node ignores older probes.
-    package static func subject(ageMax: Duration) -> String {
-        "\(subjectPrefix)\(ageMax.inMilliseconds)"
-    }
-
-    /// Returns the `ageMax` in the comma-separated subjects of a request, or nil if the request needs no probes. The
-    /// result is at least `intervalMin`, so that a probe that is too recent to be repeated counts.
-    package static func ageMax(in subjects: String) -> Duration? {
-        subjects.split(separator: ",").first { $0.hasPrefix(subjectPrefix) }
-            .flatMap { UInt32($0.dropFirst(subjectPrefix.count)) }
-            .map { max(Duration.milliseconds($0), intervalMin) }
+    /// - Parameter requestedMs: The time since the tool began its inspection, or a negative number for no probes.
+    package static func ageMax(requestedMs: Int32) -> Duration? {
+        requestedMs < 0 ? nil : max(.milliseconds(requestedMs), intervalMin)
     }
 }
 

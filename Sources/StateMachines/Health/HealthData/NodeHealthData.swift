@@ -1,15 +1,8 @@
 package import Model
 
 /// The health data that a node reports about itself, such as the state of its disks and certificates. The node sends
-/// the data in a Martlet-specific tagged field. A broker adds that field to its DescribeLogDirs response, and a
-/// dedicated controller adds it to its DescribeQuorum response.
+/// the data in its response to DescribeNodeHealth.
 package struct NodeHealthData: Hashable, Sendable {
-    /// The tag of the tagged field with which a request asks for a node's health data. The response carries the data as
-    /// JSON in a tagged field with the same tag.
-    package static let tag: UInt32 = 0x4d79
-    /// The tag of the field with which a broker relays the health data of the dedicated controllers
-    /// (docs/design/health.md).
-    package static let controllersTag: UInt32 = 0x4d7a
     /// The client ID of the web console that runs inside a node. That console connects to its node without using the
     /// advertised address, so its requests do not show that clients can reach that address.
     package static let localConsoleClientID: Identifier = "martlet-node-console"

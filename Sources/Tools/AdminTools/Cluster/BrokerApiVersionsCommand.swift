@@ -75,7 +75,9 @@ package enum BrokerApiVersionsCommand: Tool {
         }
         for apiInfo in ApiKey.all where isController ? apiInfo.isOnControllers : apiInfo.isOnBrokers
         {
-            guard !offered.contains(where: { $0.key == apiInfo.key.rawValue }) else { continue }
+            guard !apiInfo.key.isPrivate,
+                !offered.contains(where: { $0.key == apiInfo.key.rawValue })
+            else { continue }
             lines.append(
                 (apiInfo.key.rawValue, "\t\(apiInfo.name)(\(apiInfo.key.rawValue)): UNSUPPORTED"))
         }

@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Model
 internal import Platform
+internal import PrivateMessages
 internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import TieredBucket
@@ -75,25 +76,16 @@ struct TopicAttachment {
         let count = max(
             Int32(clamping: Int(partitions.last?.number ?? 0) + 1), partitionCount,
             partitionCountMin)
-        var request = NewTopic.request(creating: [
-            NewTopic(
-                name: name, partitionCount: count, replicationFactor: replicationFactor,
-                configs: Self.configs)
-        ])
         let epoch = Int32(clamping: Int(max(lastEpoch.rawValue, 0)) + Int(Self.epochGap))
-        request.topics[0].attachment = (id, LeaderEpoch(epoch))
-        let created = try await mapClientError("The topic \(name) was not created: ") {
-            [request] () throws(ClientError) -> UUID? in
-            let response = try await admin.send(request, to: .controller, versions: 7...7)
-            guard let result = response.message.topics.first else { return nil }
-            try result.errorCode.check(result.errorMessage)
-            return result.topicID
-        }
-        guard created == id.uuid else {
-            throw .failed(
-                "The controller has created \(name) with a new ID, because it cannot attach topics. Delete that "
-                    + "topic, and run the command again when all controllers run this version of Martlet."
-            )
+        let request = AttachTopicRequest(
+            name: name, topicID: id.uuid, leaderEpoch: epoch, numPartitions: count,
+            replicationFactor: replicationFactor,
+            configs: Self.configs.map { .init(name: $0.name, value: $0.value) })
+        try await mapClientError("The topic \(name) was not created: ") { () throws(ClientError) in
+            let response = try await admin.sendPrivate(
+                request, to: .controller,
+                requirement: "Run the command again when all nodes run this version of Martlet.")
+            try response.errorCode.check(response.errorMessage)
         }
     }
 

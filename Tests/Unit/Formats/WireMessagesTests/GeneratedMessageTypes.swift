@@ -2,6 +2,7 @@ import Bytes
 import FoundationEssentials
 import InternalRecords
 import Model
+import PrivateMessages
 import Wire
 import WireMessages
 import WireSchema
@@ -10,9 +11,12 @@ import WireSchema
 enum GeneratedMessageTypes {
     static let types: [any WireMessage.Type] =
         [RequestHeader.self, ResponseHeader.self]
-        + MessageCatalogue.requests.map { $0 as any WireMessage.Type }
-        + MessageCatalogue.responses.map { $0 as any WireMessage.Type }
+        + requests.map { $0 as any WireMessage.Type }
+        + responses.map { $0 as any WireMessage.Type }
         + RecordCatalogue.all.map { $0 as any WireMessage.Type }
+
+    private static let requests = MessageCatalogue.requests + PrivateMessageCatalogue.requests
+    private static let responses = MessageCatalogue.responses + PrivateMessageCatalogue.responses
 
     static let schemas: [String: Message] = {
         var found: [String: Message] = [:]
@@ -29,7 +33,7 @@ enum GeneratedMessageTypes {
 
     private static func schemaFiles() -> [String] {
         var files: [String] = []
-        for module in ["Wire", "WireMessages", "InternalRecords"] {
+        for module in ["Wire", "WireMessages", "InternalRecords", "PrivateMessages"] {
             let directory = testDirectory + "/../../../../Sources/Formats/\(module)/Definitions"
             let names = (try? FileManager.default.subpathsOfDirectory(atPath: directory)) ?? []
             for name in names.sorted() where name.hasSuffix(".schema") {

@@ -1,5 +1,6 @@
 import Bytes
 import Model
+import PrivateMessages
 import Testing
 import Wire
 import WireMessages
@@ -130,7 +131,13 @@ struct ApiKeyTests {
     }
 
     @Test func `the API key table matches the generated request types`() {
-        #expect(ApiKey.all.count == MessageCatalogue.requests.count)
+        let privateKeys = PrivateMessageCatalogue.requests.map { $0.apiKey }
+        #expect(ApiKey.all.map(\.key) == MessageCatalogue.requests.map { $0.apiKey } + privateKeys)
+        #expect(ApiKey.all.map(\.key).filter(\.isPrivate) == privateKeys)
+        #expect(ApiKey.all.allSatisfy { $0.key.descriptor == $0 })
+        for unused: Int16 in [.min, 127, 128, 19_999, 20_127, 20_128, .max] {
+            #expect(ApiKey(rawValue: unused).descriptor == nil)
+        }
         #expect(ApiKey.all.map(\.key) == ApiKey.all.map(\.key).sorted())
         for request in MessageCatalogue.requests {
             #expect(request.apiKey.descriptor?.versions == request.validVersions)

@@ -37,7 +37,7 @@ struct LinkProbeTests {
     @Test func `a flood of requests causes five probes a second, and each request has a result`()
         throws
     {
-        let ageMax = try #require(LinkProbe.ageMax(in: "links=0"))
+        let ageMax = try #require(LinkProbe.ageMax(requestedMs: 0))
         for outcome: LinkProbe.Outcome in [.connected, .failed(cause: "x")] {
             var (table, count) = (LinkProbeTable(), 0)
             for millisecond in 0..<1_000 {
@@ -53,10 +53,8 @@ struct LinkProbeTests {
     }
 
     @Test func `a request asks for probes only with a valid age`() {
-        #expect(
-            LinkProbe.ageMax(in: "11,12," + LinkProbe.subject(ageMax: .seconds(2))) == .seconds(2))
-        for subjects in ["", "11", "links=", "links=-1", "links=99999999999999999999"] {
-            #expect(LinkProbe.ageMax(in: subjects) == nil)
-        }
+        #expect(LinkProbe.ageMax(requestedMs: 2_000) == .seconds(2))
+        #expect(LinkProbe.ageMax(requestedMs: -1) == nil)
+        #expect(LinkProbe.ageMax(requestedMs: .min) == nil)
     }
 }

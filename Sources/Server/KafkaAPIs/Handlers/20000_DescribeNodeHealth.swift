@@ -8,6 +8,7 @@ internal import Metadata
 internal import Mirroring
 internal import Model
 package import Ports
+internal import PrivateMessages
 internal import Replicas
 internal import Replication
 package import RequestDispatch
@@ -15,22 +16,25 @@ internal import RequestPipeline
 package import ServerCore
 internal import TextFormats
 internal import Wire
-internal import WireMessages
 
-extension DescribeLogDirsHandler {
-    /// Responds with this node's health data, which the tools and the console evaluate (docs/design/health.md).
-    static func describeHealth(_ subjects: SharedBytes, _ scope: RequestScope) {
+/// The handler for DescribeNodeHealth (v0), a private API. It returns this node's health data, which the tools and the
+/// console evaluate (docs/design/health.md).
+enum DescribeNodeHealthHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: DescribeNodeHealthRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
+        let ageMax = LinkProbe.ageMax(requestedMs: request.linkProbeAgeMaxMs)
+        func respond(with shards: [ShardHealthData]) {
+            shard.observeNode(linkProbeAgeMax: ageMax, with: shards) {
+                let json = SharedBytes(utf8: $0.json.text())
+                context.respond(DescribeNodeHealthResponse(healthData: json))
+            }
+        }
+        guard context.listener.kind == .broker else { return respond(with: []) }
         // Record that clients can reach this broker at its advertised address. This health request proves it, because
         // the admin tools send health requests only to advertised addresses.
         shard.context.node.health.recordClient(context.header.clientID)
-        let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) { shards in
-            shard.observeNode(subjects, with: shards) { field in
-                var response = DescribeLogDirsResponse()
-                response.unknownTaggedFields = [field]
-                context.respond(response)
-            }
-        }
+        let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) { respond(with: $0) }
         let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
             peer.run { shard in
@@ -52,18 +56,16 @@ extension Shard {
     /// needs has no result yet.
     private static let linkProbeWaitMax = Duration.milliseconds(300)
 
-    /// Measures the disk usage, and calls `done` on this shard's loop with the node's health data, encoded as a tagged
-    /// field.
+    /// Measures the disk usage, and calls `done` on this shard's loop with the node's health data.
     ///
-    /// - Parameter subjects: The subjects of the request, which can include link probes.
-    func observeNode(
-        _ subjects: SharedBytes, with shards: [ShardHealthData],
-        then done: @escaping (RawTaggedField) -> Void
+    /// - Parameter linkProbeAgeMax: The maximum age of the link probes in the health data, or nil to omit the probes.
+    fileprivate func observeNode(
+        linkProbeAgeMax: Duration?, with shards: [ShardHealthData],
+        then done: @escaping (NodeHealthData) -> Void
     ) {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
         let arrival = loop.now
-        let cutoff = LinkProbe.ageMax(in: String(decoding: subjects.array, as: UTF8.self))
-            .map { arrival - $0 }
+        let cutoff = linkProbeAgeMax.map { arrival - $0 }
         // The response does not depend on the metadata loop, so that a node can report that this loop is blocked.
         if let cutoff { controlPlane?.run { $0.probeLinks(since: cutoff) } }
         func respondAfterScans() {
@@ -83,8 +85,7 @@ extension Shard {
             if let cutoff {
                 healthData.linkProbes = node.health.withLinkProbes { $0.probes(since: cutoff) }
             }
-            let text = healthData.json.text()
-            done(RawTaggedField(tag: NodeHealthData.tag, data: SharedBytes(utf8: text)))
+            done(healthData)
         }
         DiskSpaceMonitor.refresh(storage.directories, of: node, on: loop, then: respondAfterScans)
     }
@@ -112,7 +113,7 @@ package struct ShardHealthData: Sendable {
         let mayBeTiered = partitions.contains {
             $0.settings.tiering != nil || $0.log.remoteStartOffset != nil
         }
-        let statuses = mayBeTiered ? DescribeLogDirsHandler.remoteLogs(of: [], in: shard) : []
+        let statuses = mayBeTiered ? DescribeRemoteLogsHandler.remoteLogs(of: [], in: shard) : []
         tieredPartitions = statuses.compactMap { TieredPartitionStatus($0) }
         (mirrors, fencedTopics) = (
             shard.mirrorManager.healthData, shard.mirrorManager.fencedTopics

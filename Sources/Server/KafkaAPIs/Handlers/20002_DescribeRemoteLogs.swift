@@ -1,28 +1,26 @@
 internal import Bytes
 internal import Configuration
-internal import InternalRecords
 internal import LogStorage
 internal import Metadata
 internal import Model
 internal import Ports
+internal import PrivateMessages
 internal import Replicas
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
 internal import TextFormats
 internal import Wire
-internal import WireMessages
 
-extension DescribeLogDirsHandler {
-    /// Responds with a JSON array that describes each tiered partition that this broker leads.
-    ///
-    /// - Parameter topics: The topic names, separated by commas. An empty field selects all topics.
-    static func describeRemoteLogs(of topics: SharedBytes, _ scope: RequestScope) {
-        let (context, shard) = (scope.context, scope.shard)
-        let names = Set((topics.utf8 ?? "").split(separator: ",").map { Identifier(String($0)) })
+/// The handler for DescribeRemoteLogs (v0), a private API. It returns the status of each tiered partition that this
+/// broker leads (docs/design/tiered-storage.md).
+enum DescribeRemoteLogsHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: DescribeRemoteLogsRequest = try scope.request()
+        let (context, shard, names) = (scope.context, scope.shard, Set(request.topics))
         let collector = ResultCollector<[JSONValue]>(count: shard.peers.count) { lists in
-            context.respond(
-                response(with: lists.flatMap(\.self), in: DescribeLogDirsRequest.remoteLogsTag))
+            let json = JSONValue.array(lists.flatMap(\.self)).text()
+            context.respond(DescribeRemoteLogsResponse(statuses: SharedBytes(utf8: json)))
         }
         let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
@@ -31,38 +29,6 @@ extension DescribeLogDirsHandler {
                 bound.run { $0.record(index, statuses) }
             }
         }
-    }
-
-    /// Responds with a JSON array that has the remote size of each deleted topic. The array omits the topics whose size
-    /// this broker does not know yet.
-    ///
-    /// - Parameter topics: The topic IDs, separated by commas.
-    static func describeRemoteSizes(ofDeletedTopics topics: SharedBytes, _ scope: RequestScope) {
-        let requested = Set((topics.utf8 ?? "").split(separator: ",").map { String($0) })
-        let sizes = scope.shard.context.image.deletedTopicIDs.compactMap { id -> JSONValue? in
-            guard requested.contains(id.description),
-                let size = remoteSize(ofDeletedTopic: id, in: scope.shard)
-            else { return nil }
-            return ["topicId": id, "remoteSize": size]
-        }
-        scope.context.respond(response(with: sizes, in: DescribeLogDirsRequest.deletedTopicsTag))
-    }
-
-    private static func remoteSize(ofDeletedTopic id: TopicID, in shard: Shard) -> Int64? {
-        guard let layout = shard.context.image.deletedTopic(id)?.layout() else { return nil }
-        let setting = layout.configs.first { $0.name == "remote.storage.enable" }
-        guard setting?.value.filter({ !$0.isWhitespace }).lowercased() == "true" else { return 0 }
-        return shard.replicaManager.remoteLogs?.remoteSize(
-            ofDeletedTopic: id, partitionCount: layout.partitions.count)
-    }
-
-    private static func response(with elements: [JSONValue], in tag: UInt32)
-        -> DescribeLogDirsResponse
-    {
-        var response = DescribeLogDirsResponse()
-        let text = JSONValue.array(elements).text()
-        response.unknownTaggedFields = [RawTaggedField(tag: tag, data: SharedBytes(utf8: text))]
-        return response
     }
 
     static func remoteLogs(of topics: Set<Identifier>, in shard: Shard) -> [JSONValue] {
