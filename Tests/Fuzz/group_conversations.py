@@ -11,7 +11,6 @@ from support.clients import schemas
 
 MEMBER_ID_REQUIRED = 79
 # The tagged field with which DescribeGroups and ConsumerGroupDescribe request the rebalance history.
-HISTORY = [(0x4D4C, b"")]
 
 
 def embedded(s, name, **fields):
@@ -64,8 +63,8 @@ def commit_offsets(s, group, node, topic, member="", epoch=-1, since=0):
 
 def describe(s, group, node):
     s.call("DescribeGroups", node=node, Groups=[group], IncludeAuthorizedOperations=True)
-    s.admin("DescribeGroups", node=node, Groups=[group], _unknown=HISTORY)
-    s.call("ConsumerGroupDescribe", node=node, GroupIds=[group], _unknown=HISTORY)
+    s.admin("DescribeGroups", node=node, Groups=[group], IncludeHistory=True)
+    s.call("ConsumerGroupDescribe", node=node, GroupIds=[group], IncludeHistory=True)
     s.call("ListGroups", node=node, StatesFilter=["Stable", "Empty"])
 
 

@@ -1,6 +1,3 @@
-internal import Bytes
-internal import Wire
-
 /// The phase of an attempt to undelete a topic. An attempt moves from `restoring` to `restored` or to `failed`.
 public enum RestorePhase: Int8, Sendable {
     /// The brokers are putting the logs in place. The topic does not exist yet, but its name is reserved.
@@ -57,16 +54,3 @@ extension DeletedTopicReport.TopicCopies {
 extension DeletedTopicLayout: ExtensionMessage {}
 extension DeletedTopicRestore: ExtensionMessage {}
 extension DeletedTopicReport: ExtensionMessage {}
-
-extension RetainedOffsetKey {
-    /// The record type in `__consumer_offsets`. Kafka's coordinator skips record types that it does not know.
-    static let typeID: Int16 = 0x4d32
-
-    /// Encodes the key with its record type.
-    func framed() throws(EncodeError) -> SharedBytes {
-        var writer = ByteWriter(capacity: 64)
-        writer.int16(Self.typeID)
-        try encode(to: &writer, version: 0)
-        return writer.finish()
-    }
-}

@@ -4,6 +4,8 @@ public import Wire
 /// A Martlet-specific message that is stored in the values of config records, or that is sent as the bytes of a field.
 public protocol ExtensionMessage: WireMessage {}
 
+extension GroupHistory: ExtensionMessage {}
+
 extension ExtensionMessage {
     /// The maximum number of message bytes in one config value. The base64 encoding of that many bytes stays below the
     /// protocol's limit of 32,767 bytes per string.

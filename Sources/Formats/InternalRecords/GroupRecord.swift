@@ -35,7 +35,7 @@ extension GroupRecord {
         case 0, 1:
             self = .offset(
                 try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case RetainedOffsetKey.typeID:
+        case RetainedOffsetKey.recordType:
             self = .retainedOffset(
                 try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         case 2:
@@ -88,7 +88,7 @@ extension GroupRecord {
                 CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, version)
             )
         case .retainedOffset(let key, let value):
-            return try (key.framed(), CoordinatorRecordFraming.value(value, 4))
+            return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 4))
         case .classicGroup(let key, let value):
             return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 3))
         case .consumerGroup(let key, let value):

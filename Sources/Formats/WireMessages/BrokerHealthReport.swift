@@ -1,20 +1,11 @@
 internal import Bytes
 public import Model
-public import Wire
 
-/// A broker's report of its own health, sent as a tagged field of the DescribeCluster response (docs/design/health.md).
+/// A broker's report of its own health, sent in the DescribeCluster response (docs/design/health.md).
 ///
 /// A broker responds to DescribeCluster and Metadata from its local copy of the metadata, even if it has lost contact
 /// with the controllers. The report lets a tool determine how old that copy is.
 public struct BrokerHealthReport: Hashable, Sendable {
-    /// The tag number of the field, in both the request and the response.
-    public static let tag: UInt32 = 0x4d76
-    /// The empty field with which a client requests the report. Apache Kafka ignores the field.
-    public static var requestField: RawTaggedField { RawTaggedField(tag: tag, data: .empty) }
-
-    /// The size of the broker ID (int32), the age in milliseconds (int32), the stale flag (int8), the offset (int64),
-    /// the digest (int64) and the number of unusable logs (int32). The rest of the field is the problem in UTF-8.
-    private static let fixedSize = 29
     private static let problemBytesMax = 1_024
 
     public let brokerID: BrokerID
@@ -45,32 +36,25 @@ public struct BrokerHealthReport: Hashable, Sendable {
         self.unusableLogCount = unusableLogCount
     }
 
-    /// Decodes the report from the tagged fields of a response. Returns nil if the response has no report.
-    public init?(in fields: [RawTaggedField]) {
-        guard let data = fields.first(where: { $0.tag == Self.tag })?.data,
-            data.count >= Self.fixedSize
-        else { return nil }
-        brokerID = BrokerID(data.integer(at: 0, as: Int32.self))
-        let age = data.integer(at: 4, as: Int32.self)
-        metadataAge = age < 0 ? nil : .milliseconds(age)
-        isMetadataStale = data[8] != 0
-        metadataOffset = Offset(data.integer(at: 9, as: Int64.self))
-        metadataDigest = data.integer(at: 17, as: UInt64.self)
-        unusableLogCount = max(0, Int(data.integer(at: 25, as: Int32.self)))
-        let text = data[Self.fixedSize..<min(data.count, Self.fixedSize + Self.problemBytesMax)]
-        problem = text.isEmpty ? nil : String(decoding: text.array, as: UTF8.self)
+    /// Returns nil if the response has no report, as with Apache Kafka.
+    public init?(in response: DescribeClusterResponse) {
+        guard let health = response.brokerHealth else { return nil }
+        brokerID = BrokerID(health.brokerID)
+        metadataAge = health.metadataAgeMs < 0 ? nil : .milliseconds(health.metadataAgeMs)
+        isMetadataStale = health.isMetadataStale
+        metadataOffset = Offset(health.metadataOffset)
+        metadataDigest = UInt64(bitPattern: health.metadataDigest)
+        unusableLogCount = max(0, Int(health.unusableLogCount))
+        problem = health.problem.isEmpty ? nil : health.problem.truncated(toBytes: Self.problemBytesMax)
     }
 
-    /// The report as a tagged field.
-    public var field: RawTaggedField {
-        var writer = ByteWriter(capacity: Self.fixedSize)
-        writer.int32(brokerID.rawValue)
-        writer.int32(Int32(clamping: metadataAge?.inMilliseconds ?? -1))
-        writer.bool(isMetadataStale)
-        writer.int64(metadataOffset.rawValue)
-        writer.uint64(metadataDigest)
-        writer.int32(Int32(clamping: unusableLogCount))
-        writer.utf8(problem ?? "")
-        return RawTaggedField(tag: Self.tag, data: writer.finish())
+    /// The value for `DescribeClusterResponse.brokerHealth`.
+    public var field: DescribeClusterResponse.BrokerHealth {
+        .init(
+            brokerID: brokerID.rawValue,
+            metadataAgeMs: Int32(clamping: metadataAge?.inMilliseconds ?? -1),
+            isMetadataStale: isMetadataStale, metadataOffset: metadataOffset.rawValue,
+            metadataDigest: Int64(bitPattern: metadataDigest),
+            unusableLogCount: Int32(clamping: unusableLogCount), problem: problem ?? "")
     }
 }

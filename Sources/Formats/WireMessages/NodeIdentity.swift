@@ -1,8 +1,6 @@
-internal import Bytes
 public import Model
-public import Wire
 
-/// A server's node ID and a hash of its cluster ID, sent as a tagged field of the ApiVersions response
+/// A server's node ID and a hash of its cluster ID, sent in the ApiVersions response
 /// (docs/design/requests.md).
 ///
 /// A stale DNS entry can lead a connection to the wrong server. The connecting node or client uses this field to check
@@ -10,9 +8,6 @@ public import Wire
 ///
 /// The cluster ID is hashed because unauthenticated clients also receive the ApiVersions response.
 public struct NodeIdentity: Hashable, Sendable {
-    /// The tag number of the node identity field, chosen far above the tags that Kafka assigns.
-    public static let tag: UInt32 = 0x4d4e
-
     public let nodeID: BrokerID
     private let clusterHash: UInt32
 
@@ -21,22 +16,15 @@ public struct NodeIdentity: Hashable, Sendable {
         clusterHash = Self.hash(clusterID)
     }
 
-    /// Decodes the node identity from the tagged fields of an ApiVersions response. Returns nil if it is absent, as in
-    /// responses from Apache Kafka.
-    public init?(in fields: [RawTaggedField]) {
-        guard let data = fields.first(where: { $0.tag == Self.tag })?.data, data.count >= 8 else {
-            return nil
-        }
-        nodeID = BrokerID(data.integer(at: 0, as: Int32.self))
-        clusterHash = data.integer(at: 4, as: UInt32.self)
+    /// Returns nil if the response has no identity, as with Apache Kafka.
+    public init?(in response: ApiVersionsResponse) {
+        guard let responder = response.responder else { return nil }
+        (nodeID, clusterHash) = (BrokerID(responder.nodeID), responder.clusterIDHash)
     }
 
-    /// The identity as a tagged field: the node id and the hash of the cluster id, four bytes each.
-    public var field: RawTaggedField {
-        var writer = ByteWriter(capacity: 8)
-        writer.int32(nodeID.rawValue)
-        writer.int32(Int32(bitPattern: clusterHash))
-        return RawTaggedField(tag: Self.tag, data: writer.finish())
+    /// The value for `ApiVersionsResponse.responder`.
+    public var field: ApiVersionsResponse.Responder {
+        .init(nodeID: nodeID.rawValue, clusterIDHash: clusterHash)
     }
 
     /// The difference between the expected and the actual identity.

@@ -158,8 +158,7 @@ package final class BrokerLifecycleManager {
             followsCleanShutdown: registration.previousRun?.isCleanShutdown == true,
             isDuplicate: idConflicts.isDuplicate,
             isRelocated: registration.previousRun?.isRelocated == true)
-        request.unknownTaggedFields.append(
-            MembershipFields.field(process, previousEpoch: registration.previousEpoch))
+        request.registrant = .init(process, previousEpoch: registration.previousEpoch)
         channel.send(request, versions: Self.registrationVersions, timeout: .seconds(5)) {
             [weak self] in self?.handleRegistrationResponse($0)
         }
@@ -216,8 +215,7 @@ package final class BrokerLifecycleManager {
             registered?(epoch)
         case .success(let response):
             if response.errorCode == .duplicateBrokerRegistration {
-                let isConfirmed = MembershipFields.hasDuplicateVerdict(response.unknownTaggedFields)
-                idConflicts.registrationRejected(isConfirmed: isConfirmed, now: loop.now)
+                idConflicts.registrationRejected(isConfirmed: response.isDuplicate, now: loop.now)
             }
             handleRegistrationFailure(
                 response.errorCode.name, isFatal: response.errorCode.isFatalForRegistration)
@@ -310,12 +308,11 @@ package final class BrokerLifecycleManager {
         request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)
         sentCordonedDirectories = currentCordonedDirectories
         request.cordonedLogDirs = sentCordonedDirectories?.map(\.uuid)
-        request.unknownTaggedFields += MembershipFields.fields(logEnds.takeLogEnds())
-        request.unknownTaggedFields += MembershipFields.fields(
-            echoing: idConflicts.processIDsToEcho)
-        request.unknownTaggedFields.append(PeerReachabilityReport(peers: peerReachability).field)
+        request.replicaLogEnds = logEnds.takeLogEnds()
+        request.echoedProcesses = idConflicts.processIDsToEcho
+        request.peerReachability = peerReachability
         let (sentAt, requestsCommit) = (loop.now, stallFencing == .requestingCommit)
-        if requestsCommit { request.unknownTaggedFields.append(CommitRequest.field) }
+        request.requestsCommit = requestsCommit
         channel.send(
             request, versions: Self.heartbeatVersions,
             timeout: max(node.configuration.brokerSessionTimeout, Self.heartbeatTimeoutMin)
@@ -346,7 +343,7 @@ package final class BrokerLifecycleManager {
                 lease.heartbeatSucceeded(sentAt: sentAt)
             }
             healthMonitor.heartbeatSucceeded(
-                sentAt: sentAt, HeartbeatFeedback(in: response.unknownTaggedFields),
+                sentAt: sentAt, response.feedback,
                 applied: metadata.appliedOffset)
             applyHeartbeatResponse(response)
             if followsCommit, stallFencing.commitConfirmed() { storageCheckRequested?() }
@@ -373,9 +370,8 @@ package final class BrokerLifecycleManager {
     }
 
     private func applyHeartbeatResponse(_ response: BrokerHeartbeatResponse) {
-        let fields = response.unknownTaggedFields
-        logEnds.collect(MembershipFields.logEndRequests(in: fields))
-        idConflicts.heartbeatSucceeded(listing: MembershipFields.rejectedProcesses(in: fields))
+        logEnds.collect(response.logEndRequests)
+        idConflicts.heartbeatSucceeded(listing: response.rejections)
         if response.shouldShutDown, isShuttingDown {
             node.state = .shuttingDown
             shutdownCompleted?()

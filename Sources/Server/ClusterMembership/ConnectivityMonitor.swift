@@ -103,14 +103,14 @@ final class ConnectivityMonitor {
             transport: node.world.transport,
             security: node.interBrokerSecurity.withExpectedNodeID(broker.id))
         var request = DescribeClusterRequest()
-        request.unknownTaggedFields = [BrokerHealthReport.requestField]
+        request.includeBrokerHealth = true
         // The connection's timers keep the connection alive until the request completes.
         connection.send(request, versions: 0...0, timeout: Self.requestTimeout) {
             [weak self, weak connection] result in
             guard let self else { return }
             if let connection { loop.atEndOfIteration { connection.close() } }
             pending.remove(broker.id)
-            done(result.map { BrokerHealthReport(in: $0.unknownTaggedFields) })
+            done(result.map { BrokerHealthReport(in: $0) })
         }
     }
 }

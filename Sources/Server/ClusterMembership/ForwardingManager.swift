@@ -97,7 +97,7 @@ package final class ForwardingManager {
             return
         }
         request.clientHostAddress = context.peerAddress
-        if let id = forwarded.id { request.unknownTaggedFields = [id.field] }
+        request.forwardingID = forwarded.id?.uuid
         channel.send(request, versions: 0...0, timeout: left) { [weak self] result in
             self?.handleResponse(result, to: forwarded)
         }

@@ -3,6 +3,7 @@ internal import Health
 internal import Model
 internal import ServerCore
 internal import Telemetry
+internal import WireMessages
 
 /// Uses the controller's heartbeat responses to determine two values: whether other nodes can reach this broker, and
 /// how old this broker's metadata is. The monitor publishes both values in `NodeHealth`. Use the monitor only on the
@@ -16,9 +17,9 @@ final class HeartbeatHealthMonitor {
 
     /// Handles a successful heartbeat. Apache Kafka's controllers send no `feedback`, so the heartbeat alone then
     /// counts as the confirmation of the metadata.
-    func heartbeatSucceeded(sentAt: Instant, _ feedback: HeartbeatFeedback?, applied: Offset) {
+    func heartbeatSucceeded(sentAt: Instant, _ feedback: BrokerHeartbeatResponse.Feedback?, applied: Offset) {
         freshness.heartbeatSucceeded(
-            sentAt: sentAt, committed: feedback?.committedOffset ?? applied, applied: applied)
+            sentAt: sentAt, committed: feedback.map { Offset($0.committedOffset) } ?? applied, applied: applied)
         let isUnreachable = feedback?.isUnreachable ?? false
         if isUnreachable != state.isUnreachable { logReachability(isUnreachable: isUnreachable) }
         state.isUnreachable = isUnreachable

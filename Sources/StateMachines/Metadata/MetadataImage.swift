@@ -106,11 +106,6 @@ public struct MetadataPosition: Hashable, Sendable {
         self.timestamp = timestamp
     }
 
-    /// The tag of a Martlet-specific field in DescribeCluster (docs/design/quorum.md). In the response, the field holds
-    /// the Raft term of the last metadata record that the broker has applied, as an int32. A client that also needs the
-    /// offset of that record finds it in another tagged field, `BrokerHealthReport`.
-    public static let termTag: UInt32 = 0x4d77
-
     /// The position before the first record of the metadata log.
     public static let start = MetadataPosition(lastOffset: .none, term: .zero, timestamp: .none)
 }

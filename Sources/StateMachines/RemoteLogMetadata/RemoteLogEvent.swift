@@ -97,7 +97,7 @@ public struct RemoteLogEvent: Sendable {
                 maxTimestamp: Timestamp(record.maxTimestampMs), size: record.segmentSizeInBytes,
                 leaderEpochs: epochs.sorted { $0.epoch < $1.epoch },
                 hasTransactionIndex: !record.txnIndexEmpty,
-                transactionIndexChecksum: try record.transactionIndexChecksum())
+                transactionIndexChecksum: record.transactionIndexChecksum)
         else { throw .invalidValue("remote segment") }
         if let custom = record.customMetadata { segment.customMetadata = custom.detached() }
         let source = record.remoteLogSegmentID.topicIDPartition
@@ -110,12 +110,18 @@ public struct RemoteLogEvent: Sendable {
         guard let state = RemoteSegmentState(rawValue: record.remoteLogSegmentState) else {
             throw .invalidValue("RemoteLogSegmentState")
         }
-        let logStart = try record.logStart().map { RecordedLogStart($0.offset, in: $0.leaderEpoch) }
+        guard (0..<Int64.max).contains(record.logStart?.offset ?? 0) else {
+            throw .invalidValue("log start offset")
+        }
+        let logStart = record.logStart.map {
+            RecordedLogStart(Offset($0.offset), in: LeaderEpoch($0.leaderEpoch))
+        }
         let source = record.remoteLogSegmentID.topicIDPartition
         let (id, custom) = (record.remoteLogSegmentID.id, record.customMetadata?.detached())
-        let markTime = state == .deleteStarted ? try record.markTime() : nil
+        let markTime = state == .deleteStarted ? record.markTimeMs : nil
+        guard markTime ?? 0 >= 0 else { throw .invalidValue("time of a deletion mark") }
         self.init(
-            markTime.map { .marked(id: id, time: $0, customMetadata: custom) }
+            markTime.map { .marked(id: id, time: Timestamp($0), customMetadata: custom) }
                 ?? .updated(id: id, state: state, customMetadata: custom),
             topic: source.name, partition: PartitionKey(TopicID(source.id), source.partition),
             logStart: logStart)
@@ -143,7 +149,7 @@ public struct RemoteLogEvent: Sendable {
             var record = self.record(
                 updating: id, to: .deleteStarted, customMetadata: customMetadata)
             (record.brokerID, record.eventTimestampMs) = (broker.rawValue, time.rawValue)
-            record.setMarkTime(markTime)
+            record.markTimeMs = markTime.rawValue
             try record.encode(to: &writer, version: 0)
         }
         return writer.finish()
@@ -159,7 +165,9 @@ public struct RemoteLogEvent: Sendable {
             topicIDPartition: .init(
                 name: topic, id: partition.topicID.uuid, partition: partition.partition), id: id)
         (record.customMetadata, record.remoteLogSegmentState) = (customMetadata, state.rawValue)
-        if let logStart { record.setLogStart(logStart.offset, leaderEpoch: logStart.leaderEpoch) }
+        record.logStart = logStart.map {
+            .init(leaderEpoch: $0.leaderEpoch.rawValue, offset: $0.offset.rawValue)
+        }
         return record
     }
 
@@ -177,9 +185,7 @@ public struct RemoteLogEvent: Sendable {
         }
         record.segmentSizeInBytes = segment.size
         record.txnIndexEmpty = !segment.hasTransactionIndex
-        if let checksum = segment.transactionIndexChecksum {
-            record.setTransactionIndexChecksum(checksum)
-        }
+        record.transactionIndexChecksum = segment.transactionIndexChecksum
         return record
     }
 }

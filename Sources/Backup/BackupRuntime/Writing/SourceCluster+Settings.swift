@@ -151,24 +151,24 @@ extension SourceCluster {
     /// Reads the configs of resources with as many requests as necessary, and passes each resource's result to
     /// `receive`.
     ///
-    /// - Parameter taggedFields: The tagged fields to add to each request. A request with tagged fields uses version 4.
+    /// - Parameter includesMirrorState: True to request each topic's mirroring state, which needs version 4.
     package func describeConfigs(
         of resources: ArraySlice<DescribeConfigsRequest.DescribeConfigsResource>,
-        from broker: RequestDestination = .any, taggedFields: [RawTaggedField] = [],
+        from broker: RequestDestination = .any, includesMirrorState: Bool = false,
         receive: @escaping (DescribeConfigsResponse.DescribeConfigsResult) -> Void,
         then: @escaping (Result<Void, ClientError>) -> Void
     ) {
         guard !resources.isEmpty else { return then(.success(())) }
         var request = DescribeConfigsRequest(
             resources: Array(resources.prefix(Self.resourcesPerRequest)))
-        request.unknownTaggedFields = taggedFields
-        let versions = taggedFields.isEmpty ? DescribeConfigsRequest.validVersions : 4...4
+        request.includeMirrorState = includesMirrorState
+        let versions = includesMirrorState ? 4...4 : DescribeConfigsRequest.validVersions
         send(request, to: broker, versions: versions) { [self] result in
             guard let response = result.value else { return then(result.map { _ in }) }
             for found in response.results { receive(found) }
             describeConfigs(
                 of: resources.dropFirst(Self.resourcesPerRequest), from: broker,
-                taggedFields: taggedFields, receive: receive, then: then)
+                includesMirrorState: includesMirrorState, receive: receive, then: then)
         }
     }
 

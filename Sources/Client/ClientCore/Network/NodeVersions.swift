@@ -13,7 +13,7 @@ public struct NodeVersions: Hashable, Sendable {
     init() {}
 
     init(_ response: ApiVersionsResponse) {
-        identity = NodeIdentity(in: response.unknownTaggedFields)
+        identity = NodeIdentity(in: response)
         transactionVersion =
             response.finalizedFeatures.first { $0.name == "transaction.version" }?.maxVersionLevel
             ?? 0

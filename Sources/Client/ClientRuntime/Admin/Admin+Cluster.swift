@@ -1,5 +1,4 @@
 public import ClientCore
-internal import InternalRecords
 public import Model
 internal import Wire
 internal import WireMessages
@@ -14,7 +13,7 @@ extension Admin {
             var request = DescribeClusterRequest()
             request.endpointType = configuration.endpointType == .controllers ? 2 : 1
             request.includeFencedBrokers = includingFenced
-            request.unknownTaggedFields = [BrokerHealthReport.requestField]
+            request.includeBrokerHealth = true
             // Require a newer version only if a field that it added differs from its default.
             let minimumVersion: Int16 = includingFenced ? 2 : request.endpointType == 2 ? 1 : 0
             let response = try await send(request, versions: minimumVersion...2, within: remaining)
@@ -26,12 +25,12 @@ extension Admin {
                     address: ServerAddress(
                         host: broker.host, port: UInt16(clamping: broker.port)),
                     rack: broker.rack, isFenced: broker.isFenced,
-                    duplicateAddress: DuplicateBrokerField.address(in: broker.unknownTaggedFields))
+                    duplicateAddress: broker.duplicateAddress)
             }
             return ClusterDescription(
                 clusterID: response.clusterID, controllerID: BrokerID(response.controllerID),
                 nodes: nodes.sorted { $0.id < $1.id },
-                healthReport: BrokerHealthReport(in: response.unknownTaggedFields))
+                healthReport: BrokerHealthReport(in: response))
         }
     }
 
@@ -109,6 +108,6 @@ extension Admin {
             },
             supportedFeatures: supported, finalizedFeatures: finalized,
             finalizedEpoch: response.finalizedFeaturesEpoch,
-            isMartlet: NodeIdentity(in: response.unknownTaggedFields) != nil)
+            isMartlet: NodeIdentity(in: response) != nil)
     }
 }

@@ -59,22 +59,21 @@ extension Admin {
     ) async throws(ClientError) -> GroupDescription {
         try await withCoordinator(of: id, "describing group \(id)") {
             node, remaining throws(ClientError) -> GroupDescription in
-            let taggedFields = history ? [GroupHistory.requestField] : []
-            if let group = try await consumerGroup(id, taggedFields, at: node, within: remaining) {
+            if let group = try await consumerGroup(id, history: history, at: node, within: remaining) {
                 return group
             }
-            return try await classicGroup(id, taggedFields, at: node, within: remaining)
+            return try await classicGroup(id, history: history, at: node, within: remaining)
         }
     }
 
     /// Describes a KIP-848 group. Returns nil if the group has another type or the broker does not support the API.
     private func consumerGroup(
-        _ id: Identifier, _ taggedFields: [RawTaggedField], at node: NodeDescription,
+        _ id: Identifier, history: Bool, at node: NodeDescription,
         within remaining: Duration
     ) async throws(ClientError) -> GroupDescription? {
         var request = ConsumerGroupDescribeRequest()
         request.groupIDs = [id]
-        request.unknownTaggedFields = taggedFields
+        request.includeHistory = history
         let response: ConsumerGroupDescribeResponse
         do {
             response = try await send(request, to: .node(node.id), within: remaining).message
@@ -104,7 +103,7 @@ extension Admin {
             id: id, isClassic: false, state: group.groupState, assignor: group.assignorName,
             epoch: group.groupEpoch, targetEpoch: group.assignmentEpoch,
             members: members.sorted { $0.id < $1.id }, coordinator: node
-        ).addingRebalances(in: group.unknownTaggedFields)
+        ).addingRebalances(in: group.encodedHistory)
     }
 
     /// Returns the entry of a response to a request for a single group. Throws if the response has no entry.
@@ -116,12 +115,12 @@ extension Admin {
     }
 
     private func classicGroup(
-        _ id: Identifier, _ taggedFields: [RawTaggedField], at node: NodeDescription,
+        _ id: Identifier, history: Bool, at node: NodeDescription,
         within remaining: Duration
     ) async throws(ClientError) -> GroupDescription {
         var request = DescribeGroupsRequest()
         request.groups = [id]
-        request.unknownTaggedFields = taggedFields
+        request.includeHistory = history
         let response = try await send(request, to: .node(node.id), within: remaining).message
         let group = try Self.onlyGroup(in: response.groups)
         try group.errorCode.check(group.errorMessage)
@@ -139,7 +138,7 @@ extension Admin {
             id: id, isClassic: true, state: group.groupState, assignor: group.protocolData.text,
             epoch: nil, targetEpoch: nil, members: members.sorted { $0.id < $1.id },
             coordinator: node
-        ).addingRebalances(in: group.unknownTaggedFields)
+        ).addingRebalances(in: group.encodedHistory)
     }
 
     /// Decodes a classic group member's assignment. Returns nil if the bytes are not a consumer protocol assignment.
@@ -204,12 +203,12 @@ extension Admin {
 }
 
 extension GroupDescription {
-    /// Returns the description with the rebalances from the Martlet-specific tagged field of a describe response.
+    /// Returns the description with the rebalances in the encoded `GroupHistory` of a describe response.
     fileprivate func addingRebalances(
-        in fields: [RawTaggedField]
+        in encoded: SharedBytes?
     ) throws(ClientError) -> GroupDescription {
         let history: GroupHistory?
-        do { history = try GroupHistory(in: fields) } catch {
+        do { history = try encoded.map(GroupHistory.init(encoded:)) } catch {
             throw .rejected(.unknownServerError, message: "Malformed rebalance history: \(error)")
         }
         var group = self

@@ -42,11 +42,10 @@ extension SourceCluster {
             DescribeConfigsRequest.DescribeConfigsResource(
                 resourceType: ConfigRecord.topicResource, resourceName: $0, configurationKeys: keys)
         }
-        let stateField = RawTaggedField(tag: MirroredTopicState.tag, data: .empty)
         var results = TopicConfigResults()
         describeConfigs(
             of: resources[...], from: broker,
-            taggedFields: keys == nil || includesState ? [stateField] : []
+            includesMirrorState: keys == nil || includesState
         ) { found in
             guard found.errorCode == .none else {
                 return results.errors[found.resourceName] = found.errorCode
@@ -66,7 +65,7 @@ extension SourceCluster {
         throws(DecodeError) -> SourceTopicConfigs
     {
         var configs = SourceTopicConfigs()
-        configs.mirrorState = try MirroredTopicState(in: found.unknownTaggedFields)
+        configs.mirrorState = try found.encodedMirrorState.map(MirroredTopicState.init(encoded:))
         for config in found.configs where config.value != nil {
             configs.values[config.name] = config.value
             if config.configSource == ConfigSource.dynamicTopic.rawValue {

@@ -141,7 +141,7 @@ final class PartitionEndClient {
             let entries = partitions.map { key, offsets in
                 var partition = ListOffsetsRequest.ListOffsetsPartition(
                     partitionIndex: key.partition, timestamp: OffsetLookup.SpecialTimestamp.latest)
-                partition.unknownTaggedFields = [FirstRecordLookup.field(requesting: offsets)]
+                partition.firstRecordOffsets = offsets.map(\.rawValue)
                 return partition
             }
             request.topics.append(.init(name: name, partitions: entries))
@@ -166,7 +166,7 @@ final class PartitionEndClient {
                 guard partition.errorCode == .none, let offsets = requested[key] else { continue }
                 found[key] = PartitionEnd(
                     highWatermark: Offset(partition.offset), offsets: offsets,
-                    records: FirstRecordLookup.records(in: partition.unknownTaggedFields))
+                    records: (partition.firstRecordTimestamps ?? []).map(FirstRecord.init(encoded:)))
             }
         }
         return found

@@ -17,10 +17,6 @@ package enum QuorumProtocol {
     /// fields. The replica ID is in `replicaState` from version 15 on.
     static let fetchVersions: ClosedRange<Int16> = 17...18
     static let fetchSnapshotVersions: ClosedRange<Int16> = 1...1
-    /// The tag of a Martlet-specific field in Fetch requests (docs/design/quorum.md). The field identifies the
-    /// follower's metadata log: it contains the four-byte checksum of the log's first batch. The tag number is far
-    /// above the tags that Kafka assigns.
-    static let logOriginTag: UInt32 = 0x4d6a
 }
 
 /// A listener endpoint, which several request types define with the same fields.
@@ -158,13 +154,7 @@ extension FetchRequest {
         topic.topicID = TopicID.metadata.uuid
         topic.partitions = [partition]
         topics = [topic]
-        if let origin = fetch.logOrigin {
-            var writer = ByteWriter(capacity: 4)
-            writer.int32(Int32(bitPattern: origin))
-            unknownTaggedFields = [
-                RawTaggedField(tag: QuorumProtocol.logOriginTag, data: writer.finish())
-            ]
-        }
+        logOrigin = fetch.logOrigin
     }
 
     /// Returns the equivalent Raft request, or nil unless the request addresses exactly the metadata partition.
@@ -186,10 +176,7 @@ extension FetchRequest {
             lastEpoch: LeaderEpoch(partition.lastFetchedEpoch),
             highWatermark: knowsWatermark ? Offset(partition.highWatermark) : nil,
             maxWait: .milliseconds(Int64(maxWaitMs)), maxBytes: Int(maxBytes))
-        let origin = unknownTaggedFields.first { $0.tag == QuorumProtocol.logOriginTag }?.data
-        if let origin, origin.count == 4 {
-            fetch.logOrigin = origin.integer(at: 0, as: UInt32.self)
-        }
+        fetch.logOrigin = logOrigin
         return .fetch(fetch)
     }
 }

@@ -15,9 +15,9 @@ extension RequestScope {
         case .follower(let id, let epoch):
             guard connection.isFromNode == true else { return }
             connection.usage.follower = id
-            SlowDiskReport(in: request.unknownTaggedFields)?.deliver(
+            SlowDiskReport(in: request)?.deliver(
                 from: id, epoch: epoch, to: shard.context)
-            ReferenceLatencyReport(in: request.unknownTaggedFields)?.deliver(to: shard.context)
+            ReferenceLatencyReport(in: request)?.deliver(to: shard.context)
             guard !shard.context.node.lease.isHeld(at: shard.context.loop.now) else { return }
             shard.controlPlane?.run { $0.isolationMonitor?.followerFetched(id) }
         case .consumer:

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Coordinators
 internal import Groups
 internal import InternalRecords
@@ -15,7 +16,7 @@ protocol GroupDescription: Sendable {
     var errorCode: ErrorCode { get set }
     var errorMessage: String? { get set }
     var authorizedOperations: Int32 { get set }
-    var unknownTaggedFields: [RawTaggedField] { get set }
+    var encodedHistory: SharedBytes? { get set }
     /// The topics in the members' assignments, or in the topology of a streams group. The client needs the DESCRIBE
     /// permission on all of these topics.
     var topicNames: [Identifier] { get }
@@ -53,7 +54,7 @@ extension GroupDescription {
 protocol GroupDescribeRequest: RequestMessage {
     var groupIDs: [Identifier] { get }
     var includeAuthorizedOperations: Bool { get }
-    var unknownTaggedFields: [RawTaggedField] { get }
+    var includeHistory: Bool { get }
 }
 
 extension RequestScope {
@@ -78,7 +79,7 @@ extension RequestScope {
             return respond(groupIDs.map { Group($0, error: .unsupportedVersion) })
         }
         let includesOperations = request.includeAuthorizedOperations
-        let includesHistory = GroupHistory.isRequested(by: request.unknownTaggedFields)
+        let includesHistory = request.includeHistory
         let access = access
         GroupCoordinatorQuery<Group>.run(on: shard.coordinatorManager, groupIDs) { index, error in
             Group(groupIDs[index], error: error)
@@ -101,7 +102,7 @@ extension RequestScope {
                     group.authorizedOperations = access.operations(onGroup: groupID)
                 }
                 if includesHistory {
-                    group.unknownTaggedFields = GroupHistory.fields(
+                    group.encodedHistory = GroupHistory.encoded(
                         of: groupID, in: coordinator.stateMachine, now: coordinator.context.loop.now
                     )
                 }

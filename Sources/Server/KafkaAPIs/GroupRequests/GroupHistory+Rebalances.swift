@@ -1,13 +1,14 @@
+internal import Bytes
 internal import Groups
 internal import InternalRecords
 internal import Model
 internal import Wire
 
 extension GroupHistory {
-    /// Encodes a group's recent rebalances, and the one in progress, as a tagged field.
-    static func fields(
+    /// Encodes a group's recent rebalances, and the one in progress.
+    static func encoded(
         of group: Identifier, in shard: GroupCoordinatorShard, now: Instant
-    ) -> [RawTaggedField] {
+    ) -> SharedBytes? {
         var history = GroupHistory()
         history.current = shard.currentRebalance(of: group).map { rebalance in
             GroupHistory.CurrentRebalance(
@@ -24,10 +25,12 @@ extension GroupHistory {
                 generation: rebalance.generation, members: Int32(clamping: rebalance.members))
         }
         do throws(EncodeError) {
-            return [try history.field()]
+            var writer = ByteWriter(capacity: 256)
+            try history.encode(to: &writer, version: 0)
+            return writer.finish()
         } catch {
             // The history is an optional diagnostic. The group is described without it.
-            return []
+            return nil
         }
     }
 }

@@ -78,12 +78,11 @@ enum ListOffsetsHandler {
         var queries: [(index: Int, query: FirstRecordLookup.Query)] = []
         var remaining = FirstRecordLookup.offsetsMax
         for (index, partition) in request.topics.lazy.flatMap(\.partitions).enumerated() {
-            guard !partition.unknownTaggedFields.isEmpty,
+            guard let requested = partition.firstRecordOffsets,
                 partition.timestamp == OffsetLookup.SpecialTimestamp.latest,
                 results[index].error == .none, let key = keys[index]
             else { continue }
-            let offsets = FirstRecordLookup.offsets(
-                in: partition.unknownTaggedFields, limit: remaining)
+            let offsets = requested.prefix(remaining).map { Offset($0) }
             if offsets.isEmpty { continue }
             remaining -= offsets.count
             queries.append(
@@ -118,9 +117,7 @@ enum ListOffsetsHandler {
                     partitionIndex: lookupResult.index, errorCode: lookupResult.error,
                     timestamp: lookupResult.timestamp, offset: lookupResult.offset)
                 if version >= 4 { partition.leaderEpoch = lookupResult.epoch }
-                if let records = firstRecords[index] {
-                    partition.unknownTaggedFields = [FirstRecordLookup.field(reporting: records)]
-                }
+                partition.firstRecordTimestamps = firstRecords[index]?.map(\.encoded)
                 entry.partitions.append(partition)
             }
             response.topics.append(entry)

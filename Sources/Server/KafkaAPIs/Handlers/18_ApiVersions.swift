@@ -51,7 +51,7 @@ enum ApiVersionsHandler {
             let node = scope.shard.context.node
             let identity = NodeIdentity(
                 nodeID: node.configuration.nodeID, clusterID: node.clusterID)
-            response.unknownTaggedFields = [identity.field]
+            response.responder = identity.field
         }
         context.respond(response)
     }

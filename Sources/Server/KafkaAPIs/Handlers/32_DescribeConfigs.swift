@@ -76,18 +76,12 @@ enum DescribeConfigsHandler {
         return response
     }
 
-    /// Returns the topic's mirroring state as a tagged field for the response. A client requests this state by
-    /// including the same tag in its request. Without that tag, the result is empty.
-    ///
-    /// A mirror in another cluster uses the state to detect a failback or a mirroring cycle (decision 0380).
-    private static func mirrorFields(
-        of id: TopicID, _ request: DescribeConfigsRequest, _ image: MetadataImage
-    ) -> [RawTaggedField] {
-        guard request.unknownTaggedFields.contains(where: { $0.tag == MirroredTopicState.tag }),
-            var state = image.mirroredTopic(id)?.state
-        else { return [] }
+    /// Returns the topic's encoded mirroring state, or nil if the topic is not mirrored. A mirror in another cluster
+    /// uses the state to detect a failback or a mirroring cycle (decision 0380).
+    private static func mirrorState(of id: TopicID, _ image: MetadataImage) -> SharedBytes? {
+        guard var state = image.mirroredTopic(id)?.state else { return nil }
         state.failure = ""
-        return [state.field()]
+        return state.encoded()
     }
 
     private static func result(
@@ -110,7 +104,7 @@ enum DescribeConfigsHandler {
                 result.errorMessage = nil
                 return result
             }
-            result.unknownTaggedFields = mirrorFields(of: id, request, view.image)
+            if request.includeMirrorState { result.encodedMirrorState = mirrorState(of: id, view.image) }
             entries = { view.settings.topicEntries(view.overrides(.topic, resource.resourceName)) }
         case .broker where resource.resourceName.isEmpty:
             entries = { view.settings.clusterDefaultEntries }

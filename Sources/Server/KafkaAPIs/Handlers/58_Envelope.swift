@@ -32,7 +32,7 @@ enum EnvelopeHandler {
             header: header, body: body, frame: request.requestData, listener: outer.listener,
             peer: PeerAddress.text(of: request.clientHostAddress), principal: principal.text,
             isTokenAuthenticated: principal.isTokenAuthenticated,
-            forwardingID: ForwardingID(in: request.unknownTaggedFields),
+            forwardingID: request.forwardingID.map { ForwardingID($0) },
             receivedAt: outer.receivedAt,
             origin: .envelope { data in
                 guard let data else {

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import InternalRecords
 internal import Metadata
 internal import Model
 internal import RequestDispatch
@@ -48,14 +47,9 @@ enum DescribeClusterHandler {
         if request.includeClusterAuthorizedOperations {
             response.clusterAuthorizedOperations = scope.access.clusterOperations
         }
-        if request.unknownTaggedFields.contains(where: { $0.tag == BrokerHealthReport.tag }) {
-            response.unknownTaggedFields.append(shard.context.healthReport.field)
-        }
-        if request.unknownTaggedFields.contains(where: { $0.tag == MetadataPosition.termTag }) {
-            var writer = ByteWriter(capacity: 4)
-            writer.int32(shard.context.image.position.term.rawValue)
-            response.unknownTaggedFields.append(
-                RawTaggedField(tag: MetadataPosition.termTag, data: writer.finish()))
+        if request.includeBrokerHealth { response.brokerHealth = shard.context.healthReport.field }
+        if request.includeMetadataTerm {
+            response.metadataTerm = shard.context.image.position.term.rawValue
         }
         if request.endpointType == brokersType {
             response.controllerID = shard.context.advertisedController(on: name).rawValue
@@ -65,9 +59,7 @@ enum DescribeClusterHandler {
                 guard let endpoint = broker.endpoint(of: name) else { continue }
                 var entry = node(broker.id, endpoint, rack: broker.rack, isFenced: broker.isFenced)
                 // Only administrative clients request fenced brokers, so other clients never receive the field.
-                if request.includeFencedBrokers, let address = duplicates[broker.id] {
-                    entry.unknownTaggedFields = [DuplicateBrokerField.field(address: address)]
-                }
+                if request.includeFencedBrokers { entry.duplicateAddress = duplicates[broker.id] }
                 response.brokers.append(entry)
             }
         } else {

@@ -36,7 +36,7 @@ enum BrokerRegistrationHandler {
             }
         } completion: { outcome in
             var response = BrokerRegistrationResponse()
-            if isDuplicate { response.unknownTaggedFields = [MembershipFields.duplicateVerdict] }
+            response.isDuplicate = isDuplicate
             switch outcome {
             case .success(let epoch): response.brokerEpoch = epoch.rawValue
             case .failure(let error): response.errorCode = error.code
@@ -57,12 +57,11 @@ enum BrokerRegistrationHandler {
         }
         guard endpoints.count == request.listeners.count else { return nil }
         guard features.count == request.features.count else { return nil }
-        let sender = MembershipFields.process(in: request.unknownTaggedFields)
         return BrokerRegistrationParams(
             broker: BrokerID(request.brokerID), clusterID: request.clusterID,
             incarnationID: request.incarnationID, endpoints: endpoints, features: features,
             rack: request.rack, directories: request.logDirs.map { DirectoryID($0) },
-            previousEpoch: sender?.previousEpoch ?? BrokerEpoch(request.previousBrokerEpoch),
-            process: sender?.process)
+            previousEpoch: BrokerEpoch(request.registrant?.previousEpoch ?? request.previousBrokerEpoch),
+            process: request.registrant?.process)
     }
 }

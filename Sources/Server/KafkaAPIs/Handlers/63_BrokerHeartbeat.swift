@@ -83,17 +83,16 @@ enum BrokerHeartbeatHandler {
     }
 
     static func parse(_ request: BrokerHeartbeatRequest) -> BrokerHeartbeat {
-        let fields = request.unknownTaggedFields
         var heartbeat = BrokerHeartbeat(
             broker: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch),
             metadataOffset: Offset(request.currentMetadataOffset), wantsFence: request.wantFence,
             wantsShutdown: request.wantShutDown,
             offlineDirectories: request.offlineLogDirs.map { DirectoryID($0) },
             cordonedDirectories: request.cordonedLogDirs.map { $0.map { DirectoryID($0) } })
-        heartbeat.logEnds = MembershipFields.logEnds(in: fields)
-        heartbeat.echoedProcessIDs = MembershipFields.echoedProcessIDs(in: fields)
-        heartbeat.peers = PeerReachabilityReport(in: fields)?.peers ?? [:]
-        heartbeat.requestsCommit = fields.contains { $0.tag == CommitRequest.field.tag }
+        heartbeat.logEnds = request.replicaLogEnds
+        heartbeat.echoedProcessIDs = request.echoedProcesses
+        heartbeat.peers = request.peerReachability
+        heartbeat.requestsCommit = request.requestsCommit
         return heartbeat
     }
 
@@ -104,11 +103,11 @@ enum BrokerHeartbeatHandler {
         response.isCaughtUp = reply.isCaughtUp
         response.isFenced = reply.isFenced
         response.shouldShutDown = reply.shouldShutDown
-        response.unknownTaggedFields += MembershipFields.fields(reply)
-        if PeerReachabilityReport(in: request.unknownTaggedFields) != nil {
-            let feedback = HeartbeatFeedback(
-                committedOffset: committedOffset, isUnreachable: reply.isUnreachable)
-            response.unknownTaggedFields.append(feedback.field)
+        response.logEndRequests = reply.logEndRequests
+        response.rejections = reply.rejectedProcesses
+        if request.peers != nil {
+            response.feedback = .init(
+                committedOffset: committedOffset.rawValue, isUnreachable: reply.isUnreachable)
         }
         return response
     }

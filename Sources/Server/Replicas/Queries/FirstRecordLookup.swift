@@ -2,7 +2,6 @@ internal import Bytes
 internal import LogStorage
 package import Model
 internal import ServerCore
-package import Wire
 
 /// The first record at or after an offset, as far as consumer lag needs it.
 package enum FirstRecord: Equatable, Sendable {
@@ -12,11 +11,12 @@ package enum FirstRecord: Equatable, Sendable {
     /// The record has no timestamp, or the leader could not read it.
     case unknown
 
-    fileprivate init(encoded value: Int64) {
+    /// Converts an element of `firstRecordTimestamps` in a ListOffsets response.
+    package init(encoded value: Int64) {
         self = value >= 0 ? .written(at: Timestamp(value)) : value == -2 ? .absent : .unknown
     }
 
-    fileprivate var encoded: Int64 {
+    package var encoded: Int64 {
         switch self {
         case .written(let timestamp): timestamp.rawValue
         case .unknown: -1
@@ -28,11 +28,9 @@ package enum FirstRecord: Equatable, Sendable {
 /// Looks up the timestamps of the records at given offsets. A group coordinator uses the timestamps to compute consumer
 /// lag in seconds.
 ///
-/// Kafka's protocol has no such request, so Martlet adds a tagged field to the partition entries of ListOffsets
-/// (docs/design/requests.md). In the request, the field holds a list of 64-bit offsets. In the response, the field
-/// holds one 64-bit timestamp for each requested offset.
+/// Kafka's protocol has no such request, so Martlet adds extension fields to the partition entries of ListOffsets
+/// (docs/design/requests.md).
 package enum FirstRecordLookup {
-    static let tag: UInt32 = 0x4d54
     /// The maximum number of offsets that a broker looks up for one request.
     package static let offsetsMax = 20_000
 
@@ -93,41 +91,5 @@ package enum FirstRecordLookup {
             _ = partition.errorCode(reading: error)
             return .unknown
         }
-    }
-
-    // MARK: The tagged field
-
-    package static func field(requesting offsets: some Collection<Offset>) -> RawTaggedField {
-        field(of: offsets.map(\.rawValue))
-    }
-
-    package static func field(reporting records: [FirstRecord]) -> RawTaggedField {
-        field(of: records.map(\.encoded))
-    }
-
-    /// Returns true if the tagged fields of a request's partition contain a lookup.
-    package static func isRequested(by fields: [RawTaggedField]) -> Bool {
-        fields.contains { $0.tag == tag }
-    }
-
-    /// Returns the first `limit` offsets in the tagged fields of a request's partition.
-    package static func offsets(in fields: [RawTaggedField], limit: Int) -> [Offset] {
-        values(in: fields, limit: limit).map { Offset($0) }
-    }
-
-    /// Returns the results in the tagged fields of a response's partition. An Apache Kafka broker sends none.
-    package static func records(in fields: [RawTaggedField]) -> [FirstRecord] {
-        values(in: fields, limit: offsetsMax).map(FirstRecord.init(encoded:))
-    }
-
-    private static func field(of values: [Int64]) -> RawTaggedField {
-        var writer = ByteWriter(capacity: values.count * 8)
-        for value in values { writer.int64(value) }
-        return RawTaggedField(tag: tag, data: writer.finish())
-    }
-
-    private static func values(in fields: [RawTaggedField], limit: Int) -> [Int64] {
-        guard let data = fields.first(where: { $0.tag == tag })?.data else { return [] }
-        return (0..<min(data.count / 8, limit)).map { data.integer(at: $0 * 8) }
     }
 }

@@ -67,8 +67,8 @@ extension ReplicaFetcher {
         let isFull = directory?.isFull == true || directory?.isStalled == true
         let least = Int32(FetchParams.fullDiskMaxBytes)
         request.maxBytes = isFull ? least : max(responseMaxBytes, least + 1)
-        if let report = slowDiskReport { request.unknownTaggedFields.append(report.field) }
-        if let report = referenceLatencyReport { request.unknownTaggedFields.append(report.field) }
+        request.slowDisk = slowDiskReport?.field
+        request.referenceLatencyMs = referenceLatencyReport?.field
         request.sessionID = sessionID
         request.sessionEpoch = sessionEpoch
         if sessionID != 0 { sessionEpoch = sessionEpoch == .max ? 1 : sessionEpoch + 1 }

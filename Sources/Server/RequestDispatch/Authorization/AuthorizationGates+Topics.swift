@@ -64,9 +64,7 @@ extension AuthorizationGate {
             ListOffsetsRequest.self, \.topics, \.topics,
             allowIf: { topic, _, access in
                 // A broker that computes consumer lag needs no ACLs on topics.
-                let isForLag = topic.partitions.contains {
-                    FirstRecordLookup.isRequested(by: $0.unknownTaggedFields)
-                }
+                let isForLag = topic.partitions.contains { $0.firstRecordOffsets != nil }
                 return isForLag && access.isAllowed(.clusterAction)
                     || access.authorize(.describe, .topic, topic.name)
             },

@@ -13,7 +13,7 @@ public struct PeerAPIVersions: Hashable, Sendable {
     private(set) var finalizedFeatures: [String: Int16] = [:]
 
     init(_ response: ApiVersionsResponse) {
-        identity = NodeIdentity(in: response.unknownTaggedFields)
+        identity = NodeIdentity(in: response)
         for feature in response.finalizedFeatures {
             finalizedFeatures[feature.name] = feature.maxVersionLevel
         }

@@ -139,10 +139,7 @@ struct BrokerMetadataProbe {
             var request = DescribeClusterRequest()
             request.endpointType = 1
             request.includeFencedBrokers = true
-            request.unknownTaggedFields = [
-                BrokerHealthReport.requestField,
-                RawTaggedField(tag: MetadataPosition.termTag, data: .empty),
-            ]
+            (request.includeBrokerHealth, request.includeMetadataTerm) = (true, true)
             let response = try await admin.send(request, versions: 2...2).message
             try response.errorCode.check(response.errorMessage)
             return response
@@ -154,15 +151,13 @@ extension BrokerMetadataPositions {
     /// Records the broker's metadata offset and epoch from a DescribeCluster response. Returns false if the response
     /// lacks these values, as with Apache Kafka.
     fileprivate mutating func record(_ response: DescribeClusterResponse) -> Bool {
-        let fields = response.unknownTaggedFields
-        guard let report = BrokerHealthReport(in: fields),
+        guard let report = BrokerHealthReport(in: response),
             (0..<Int64.max).contains(report.metadataOffset.rawValue),
-            let term = fields.first(where: { $0.tag == MetadataPosition.termTag })?.data,
-            term.count == 4
+            let term = response.metadataTerm
         else { return false }
         let end = OffsetAndEpoch(
             offset: report.metadataOffset.next,
-            epoch: LeaderEpoch(term.integer(at: 0, as: Int32.self)))
+            epoch: LeaderEpoch(term))
         record(end, of: report.brokerID)
         return true
     }

@@ -32,9 +32,7 @@ struct PeerIdentityTests {
         api.apiKey = ApiKey.metadata.rawValue
         var response = ApiVersionsResponse()
         response.apiKeys = [api]
-        response.unknownTaggedFields = [
-            NodeIdentity(nodeID: BrokerID(node), clusterID: cluster).field
-        ]
+        response.responder = NodeIdentity(nodeID: BrokerID(node), clusterID: cluster).field
         let frame = try encodeResponse(
             response, version: request.version, correlationID: request.correlationID)
         network.received(frame.suffix(from: 4), on: id, now: .zero)

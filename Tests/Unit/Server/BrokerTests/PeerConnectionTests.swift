@@ -45,7 +45,7 @@ struct PeerConnectionTests {
                 entry.maxVersion = range.upperBound
                 return entry
             }
-            response.unknownTaggedFields = identity.map { [$0.field] } ?? []
+            response.responder = identity?.field
             guard version <= apiVersionsMax else {
                 response.errorCode = .unsupportedVersion
                 return try encodeResponse(response, version: 0, correlationID: correlationID)

@@ -15,7 +15,9 @@ struct ObservedHealthTests {
         var round = ProbeRoundTests.round()
         for id: BrokerID in [1, 2, 3] {
             var cluster = ProbeRoundTests.cluster()
-            cluster.healthReport = BrokerHealthReport(in: [report(id).field])
+            var response = DescribeClusterResponse()
+            response.brokerHealth = report(id).field
+            cluster.healthReport = BrokerHealthReport(in: response)
             round.clusters[ProbeRoundTests.address(id)] = .success(cluster)
         }
         var snapshot = try #require(round.snapshot(failingFor: [:], now: 100_000))

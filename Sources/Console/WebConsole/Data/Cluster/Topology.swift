@@ -87,7 +87,7 @@ extension Topology {
             brokers: mergedBrokers(of: cluster, metadata, topics), topics: topics,
             version: String(UInt(bitPattern: topics.hashValue), radix: 36), topicIndexes: indexes,
             clusterPermissions: Permissions(bits: cluster.clusterAuthorizedOperations),
-            source: BrokerHealthReport(in: cluster.unknownTaggedFields).map {
+            source: BrokerHealthReport(in: cluster).map {
                 ($0, SystemClock.monotonic())
             })
     }
@@ -127,7 +127,7 @@ extension Topology {
         var request = DescribeClusterRequest()
         request.includeClusterAuthorizedOperations = true
         request.includeFencedBrokers = true
-        request.unknownTaggedFields = [BrokerHealthReport.requestField]
+        request.includeBrokerHealth = true
         do {
             return try await admin.send(request, versions: 2...2).message
         } catch .unsupportedVersion {

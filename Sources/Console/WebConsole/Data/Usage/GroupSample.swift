@@ -146,58 +146,59 @@ struct GroupSample: Sendable {
         permissions: Permissions
     )] {
         guard !ids.isEmpty else { return [] }
-        let (fields, node) = ([GroupHistory.requestField], RequestDestination.node(coordinator))
+        let node = RequestDestination.node(coordinator)
         let groups:
             [(
-                id: Identifier, error: ErrorCode, members: Int, fields: [RawTaggedField],
+                id: Identifier, error: ErrorCode, members: Int, history: SharedBytes?,
                 bits: Int32
             )]
         switch type {
         case "Consumer":
             var request = ConsumerGroupDescribeRequest()
-            (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            (request.groupIDs, request.includeHistory) = (ids, true)
             request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
                 (
-                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.groupID, $0.errorCode, $0.members.count, $0.encodedHistory,
                     $0.authorizedOperations
                 )
             }
         case "Share":
             var request = ShareGroupDescribeRequest()
-            (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            (request.groupIDs, request.includeHistory) = (ids, true)
             request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
                 (
-                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.groupID, $0.errorCode, $0.members.count, $0.encodedHistory,
                     $0.authorizedOperations
                 )
             }
         case "Streams":
             var request = StreamsGroupDescribeRequest()
-            (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            (request.groupIDs, request.includeHistory) = (ids, true)
             request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
                 (
-                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.groupID, $0.errorCode, $0.members.count, $0.encodedHistory,
                     $0.authorizedOperations
                 )
             }
         default:
             var request = DescribeGroupsRequest()
-            (request.groups, request.unknownTaggedFields) = (ids, fields)
+            (request.groups, request.includeHistory) = (ids, true)
             request.includeAuthorizedOperations = true
             groups = try await admin.send(request, to: node).message.groups.map {
                 (
-                    $0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields,
+                    $0.groupID, $0.errorCode, $0.members.count, $0.encodedHistory,
                     $0.authorizedOperations
                 )
             }
         }
         return try groups.filter { $0.error == .none }.map { group throws(ClientError) in
             do throws(DecodeError) {
+                let history = try group.history.map(GroupHistory.init(encoded:))
                 return (
-                    group.id, group.members, try GroupHistory(in: group.fields)?.rebalances ?? [],
+                    group.id, group.members, history?.rebalances ?? [],
                     Permissions(bits: group.bits)
                 )
             } catch {

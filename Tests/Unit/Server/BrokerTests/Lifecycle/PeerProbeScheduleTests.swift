@@ -4,6 +4,7 @@ import Model
 import TestSupport
 import Testing
 import Wire
+import WireMessages
 
 @testable import ClusterMembership
 
@@ -71,15 +72,12 @@ struct PeerProbeScheduleTests {
         #expect(PeerProbeSchedule.peers(of: 5, among: brokers).map(\.id) == [6, 7, 1, 2])
     }
 
-    @Test
-    func `the heartbeat's tagged fields survive a round trip, and truncated fields are ignored`() {
-        let report = PeerReachabilityReport(peers: [2: .unreachable, 3: .reachable])
-        #expect(PeerReachabilityReport(in: [report.field]) == report)
-        let feedback = HeartbeatFeedback(committedOffset: 7, isUnreachable: true)
-        #expect(HeartbeatFeedback(in: [feedback.field]) == feedback)
-        #expect(
-            HeartbeatFeedback(in: [RawTaggedField(tag: HeartbeatFeedback.tag, data: .empty)]) == nil
-        )
+    @Test func `a heartbeat reports the known results of at most four peers`() {
+        var request = BrokerHeartbeatRequest()
+        request.peerReachability = [2: .unreachable, 3: .reachable]
+        #expect(request.peerReachability == [2: .unreachable, 3: .reachable])
+        request.peers = (1...6).map { .init(brokerID: $0, reachabilityCode: $0 == 1 ? 99 : 0) }
+        #expect(request.peerReachability.keys.sorted() == [2, 3, 4])
     }
 
     @Test func `metadata counts as current only when the controller's offset has been applied`() {
