@@ -4,6 +4,7 @@ package import Model
 package import Ports
 internal import ServerCore
 package import Wire
+internal import WireMessages
 
 /// An encoder for Fetch responses that leaves the records in their files or shared buffers instead of copying them.
 ///
@@ -95,11 +96,11 @@ package struct FetchResponseEncoder: ~Copyable {
             try frame.writer.identifier(name, "FetchResponse.Topic", flexible: isFlexible)
         }
         writeArrayLength(topic.partitions.count)
-        for (index, result) in topic.partitions { partition(index, result) }
+        for (index, result) in topic.partitions { try partition(index, result) }
         if isFlexible { frame.writer.unsignedVarint(0) }
     }
 
-    private mutating func partition(_ index: Int32, _ result: FetchPartitionResult) {
+    private mutating func partition(_ index: Int32, _ result: FetchPartitionResult) throws(EncodeError) {
         frame.writer.int32(index)
         frame.writer.int16(result.error.downgradingStorageError(before: 6, in: version).rawValue)
         frame.writer.int64(result.highWatermark.rawValue)
@@ -112,7 +113,7 @@ package struct FetchResponseEncoder: ~Copyable {
         writeAbortedTransactions(isUnread ? [] : result.abortedTransactions)
         if version >= 11 { frame.writer.int32((result.preferredReplica ?? .none).rawValue) }
         records(result.records)
-        if isFlexible { writePartitionTaggedFields(result) }
+        if isFlexible { try writePartitionTaggedFields(result) }
     }
 
     private mutating func writeAbortedTransactions(
@@ -136,33 +137,23 @@ package struct FetchResponseEncoder: ~Copyable {
         frame.add(runs)
     }
 
-    private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult) {
+    private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult) throws(EncodeError) {
         let currentLeader = includesCurrentLeader ? result.currentLeader : nil
-        let tags =
-            (result.divergingEpoch == nil ? 0 : 1) + (currentLeader == nil ? 0 : 1)
-            + (result.epochStarts.isEmpty ? 0 : 1) + (result.tombstoneRemoval == nil ? 0 : 1)
-        frame.writer.unsignedVarint(UInt32(tags))
+        guard
+            result.divergingEpoch != nil || currentLeader != nil || !result.epochStarts.isEmpty
+                || result.tombstoneRemoval != nil
+        else { return frame.writer.unsignedVarint(0) }
+        var data = FetchResponse.PartitionData()
         if let diverging = result.divergingEpoch {
-            frame.writer.unsignedVarint(0)
-            frame.writer.unsignedVarint(13)
-            frame.writer.int32(diverging.epoch.rawValue)
-            frame.writer.int64(diverging.offset.rawValue)
-            frame.writer.unsignedVarint(0)
+            data.divergingEpoch = .init(
+                epoch: diverging.epoch.rawValue, endOffset: diverging.offset.rawValue)
         }
         if let leader = currentLeader {
-            frame.writer.unsignedVarint(1)
-            frame.writer.unsignedVarint(9)
-            frame.writer.int32(leader.id.rawValue)
-            frame.writer.int32(leader.epoch.rawValue)
-            frame.writer.unsignedVarint(0)
+            data.currentLeader = .init(leaderID: leader.id.rawValue, leaderEpoch: leader.epoch.rawValue)
         }
-        if !result.epochStarts.isEmpty {
-            let field = EpochStartsField.field(listing: result.epochStarts)
-            frame.writer.unsignedVarint(field.tag)
-            frame.writer.unsignedVarint(UInt32(field.data.count))
-            frame.writer.bytes(field.data)
-        }
-        result.tombstoneRemoval?.write(to: &frame.writer)
+        data.epochStarts = EpochStartsField.field(listing: result.epochStarts)
+        data.tombstoneRemovalEnd = result.tombstoneRemoval?.end.rawValue
+        try data.encodeTaggedSection(to: &frame.writer, version: version)
     }
 
     private mutating func nodes(_ nodes: [Node]) {

@@ -140,7 +140,7 @@ package final class ReplicaReader {
         switch purpose {
         case .records: break
         case .comparison(let lastEpoch): fetchPartition.lastFetchedEpoch = lastEpoch.rawValue
-        case .replacement(let copy): fetchPartition.unknownTaggedFields = [copy.field]
+        case .replacement(let copy): fetchPartition.logCopy = copy.field
         }
         var topic = FetchRequest.FetchTopic()
         topic.topicID = partition.key.topicID.uuid
@@ -170,9 +170,9 @@ package final class ReplicaReader {
                     logStartOffset: Offset(partitionData.logStartOffset),
                     highWatermark: Offset(partitionData.highWatermark),
                     divergence: partitionData.divergence,
-                    epochStarts: EpochStartsField.entries(in: partitionData.unknownTaggedFields),
+                    epochStarts: EpochStartsField.entries(in: partitionData),
                     tombstoneRemovalEnd: TombstoneRemovalField(
-                        in: partitionData.unknownTaggedFields)?.end))
+                        in: partitionData)?.end))
         }
     }
 }

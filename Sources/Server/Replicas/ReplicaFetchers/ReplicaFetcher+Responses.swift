@@ -155,12 +155,12 @@ extension ReplicaFetcher {
         if partition.isThrottledFollower, !records.isEmpty {
             context.node.followerQuota.record(records.count, at: context.loop.now)
         }
-        let removalEnd = TombstoneRemovalField(in: data.unknownTaggedFields)?.end
+        let removalEnd = TombstoneRemovalField(in: data)?.end
         try partition.checkForMissedCompaction(
             in: records, leaderHighWatermark: Offset(data.highWatermark),
             leaderRemovalEnd: removalEnd)
         try partition.appendFetched(
-            records, epochStarts: EpochStartsField.entries(in: data.unknownTaggedFields),
+            records, epochStarts: EpochStartsField.entries(in: data),
             leaderRemovalEnd: removalEnd)
         partition.applyLeaderHighWatermark(
             Offset(data.highWatermark), logStart: Offset(data.logStartOffset))

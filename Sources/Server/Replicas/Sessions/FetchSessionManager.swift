@@ -226,7 +226,7 @@ package final class FetchSessionManager: SessionWatchListener {
                         lastFetchedEpoch: LeaderEpoch(max(partition.lastFetchedEpoch, -1)),
                         logStartOffset: Offset(partition.logStartOffset),
                         knownHighWatermark: Offset(partition.highWatermark),
-                        logCopy: LogCopyField(in: partition.unknownTaggedFields)))
+                        logCopy: LogCopyField(in: partition)))
             }
         }
         return targets
