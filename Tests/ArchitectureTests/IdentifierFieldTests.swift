@@ -5,11 +5,11 @@ struct IdentifierFieldTests {
     /// The schema fields that may have the type `string`: free text, fixed keywords, configuration
     /// entries, and addresses. Every other string field names something and must be an `identifier`.
     private static let textFields: Set<Substring> = [
-        "AcknowledgeErrorMessage", "AssignorName", "BatchIndexErrorMessage", "Cause",
+        "AcknowledgeErrorMessage", "Address", "AssignorName", "BatchIndexErrorMessage", "Cause",
         "ClientSoftwareName", "ClientSoftwareVersion", "ClusterId", "CommittedMetadata",
         "ConfigurationKeys", "Documentation", "EntityType", "ErrorMessage", "Failure", "Feature",
         "GroupState", "GroupType", "Host", "Key", "LogDir", "Mechanism", "Mechanisms", "Message",
-        "Metadata", "Name", "Path",
+        "Metadata", "Name", "Path", "Problem",
         "Reason", "RequestedMetrics", "ServerAssignor", "StateFilters", "StatesFilter",
         "StatusDetail", "TransactionState", "TransactionalIdPattern", "TypesFilter",
         "UnknownStateFilters", "Value",
@@ -18,7 +18,7 @@ struct IdentifierFieldTests {
     /// The further text fields of the messages about cluster mirrors: cluster IDs, addresses, patterns, config keys and
     /// sentences.
     private static let mirrorTextFields: Set<Substring> = [
-        "BootstrapServers", "ExcludedTopics", "FollowedConfigs", "IncludedTopics", "Problem",
+        "BootstrapServers", "ExcludedTopics", "FollowedConfigs", "IncludedTopics",
         "Problems", "SourceClusterId", "Summary", "Topics", "Uncertainties", "Uncertainty",
         "UpstreamClusterIds", "Warnings",
     ]

@@ -96,6 +96,7 @@ struct ModuleLayersCheckTests {
     @Test(arguments: [
         ("StateMachines/Raft", "Core/Ports"), ("StateMachines/Raft", "Formats/Telemetry"),
         ("StateMachines/Groups", "Formats/Wire"), ("StateMachines/Groups", "Formats/WireMessages"),
+        ("StateMachines/Controller", "Formats/PrivateMessages"),
         ("StateMachines/Raft", "IO/LogStorage"), ("StateMachines/Raft", "Synchronization"),
         ("Formats/Wire", "Core/Ports"), ("Formats/Wire", "CZlib"), ("Core/Model", "Formats/Wire"),
         ("IO/LogStorage", "IO/Platform"), ("Server/Broker", "IO/Networking"),

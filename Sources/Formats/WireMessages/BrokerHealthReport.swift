@@ -45,7 +45,8 @@ public struct BrokerHealthReport: Hashable, Sendable {
         metadataOffset = Offset(health.metadataOffset)
         metadataDigest = UInt64(bitPattern: health.metadataDigest)
         unusableLogCount = max(0, Int(health.unusableLogCount))
-        problem = health.problem.isEmpty ? nil : health.problem.truncated(toBytes: Self.problemBytesMax)
+        problem =
+            health.problem.isEmpty ? nil : health.problem.truncated(toBytes: Self.problemBytesMax)
     }
 
     /// The value for `DescribeClusterResponse.brokerHealth`.

@@ -4,7 +4,9 @@ public enum SwiftRenderer {
     public static func messages(of file: SchemaFile) -> String {
         var code = header()
         code.line("public import Bytes")
-        if file.messages.contains(where: embedsMessage) { code.line("public import InternalRecords") }
+        if file.messages.contains(where: embedsMessage) {
+            code.line("public import InternalRecords")
+        }
         if file.messages.contains(where: usesModel) { code.line("public import Model") }
         if file.messages.contains(where: isRecord) { code.line("public import TextFormats") }
         if file.messages.contains(where: { $0.kind != .header }) { code.line("public import Wire") }

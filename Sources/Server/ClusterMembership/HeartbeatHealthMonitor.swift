@@ -17,9 +17,12 @@ final class HeartbeatHealthMonitor {
 
     /// Handles a successful heartbeat. Apache Kafka's controllers send no `feedback`, so the heartbeat alone then
     /// counts as the confirmation of the metadata.
-    func heartbeatSucceeded(sentAt: Instant, _ feedback: BrokerHeartbeatResponse.Feedback?, applied: Offset) {
+    func heartbeatSucceeded(
+        sentAt: Instant, _ feedback: BrokerHeartbeatResponse.Feedback?, applied: Offset
+    ) {
         freshness.heartbeatSucceeded(
-            sentAt: sentAt, committed: feedback.map { Offset($0.committedOffset) } ?? applied, applied: applied)
+            sentAt: sentAt, committed: feedback.map { Offset($0.committedOffset) } ?? applied,
+            applied: applied)
         let isUnreachable = feedback?.isUnreachable ?? false
         if isUnreachable != state.isUnreachable { logReachability(isUnreachable: isUnreachable) }
         state.isUnreachable = isUnreachable

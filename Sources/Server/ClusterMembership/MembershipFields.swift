@@ -27,7 +27,9 @@ extension BrokerHeartbeatRequest {
     package var replicaLogEnds: [ReplicaLogEnd] {
         get {
             let ends = list(logEnds, atMost: LogEndRequest.countMax)
-            guard ends.allSatisfy({ $0.epochEnds.count <= ReplicaLogEnd.epochsMax }) else { return [] }
+            guard ends.allSatisfy({ $0.epochEnds.count <= ReplicaLogEnd.epochsMax }) else {
+                return []
+            }
             return ends.map { end in
                 let key = PartitionKey(TopicID(end.topicID), end.partition)
                 return ReplicaLogEnd(

@@ -88,12 +88,16 @@ extension APITable {
             APIEntry(
                 .describeNodeHealth, 0...0, on: [.broker, .controller],
                 DescribeNodeHealthHandler.handle),
-            APIEntry(.describeControllerHealth, 0...0, on: broker, DescribeControllerHealthHandler.handle),
+            APIEntry(
+                .describeControllerHealth, 0...0, on: broker, DescribeControllerHealthHandler.handle
+            ),
             APIEntry(.describeRemoteLogs, 0...0, on: broker, DescribeRemoteLogsHandler.handle),
             APIEntry(.describeRemoteSizes, 0...0, on: broker, DescribeRemoteSizesHandler.handle),
-            APIEntry(.describeClusterMirrors, 0...0, on: broker, DescribeClusterMirrorsHandler.handle),
+            APIEntry(
+                .describeClusterMirrors, 0...0, on: broker, DescribeClusterMirrorsHandler.handle),
             APIEntry(.alterClusterMirror, 0...0, on: broker, AlterClusterMirrorHandler.handle),
-            APIEntry(.describeMirrorProgress, 0...0, on: broker, DescribeMirrorProgressHandler.handle),
+            APIEntry(
+                .describeMirrorProgress, 0...0, on: broker, DescribeMirrorProgressHandler.handle),
         ]
     }
 

@@ -76,7 +76,8 @@ extension MirrorManager {
                     case .success(let response) where response.errorCode == .none:
                         collector.record(index, response.report)
                     case .success: failed("this broker lacks CLUSTER_ACTION")
-                    case .failure(.unsupportedVersion): failed("it does not support cluster mirrors")
+                    case .failure(.unsupportedVersion):
+                        failed("it does not support cluster mirrors")
                     case .failure(let error): failed("\(error)")
                     }
                 }

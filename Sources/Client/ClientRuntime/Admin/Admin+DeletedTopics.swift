@@ -42,7 +42,9 @@ extension Admin {
     /// Returns the deleted topics that the client may describe, sorted by name. The latest deletion of a name comes
     /// first.
     public func listDeletedTopics() async throws(ClientError) -> [DeletedTopicDescription] {
-        try await run(ListDeletedTopicsRequest(), "listing deleted topics").topics.map { DeletedTopicDescription($0) }
+        try await run(ListDeletedTopicsRequest(), "listing deleted topics").topics.map {
+            DeletedTopicDescription($0)
+        }
     }
 
     /// Releases the logs of a deleted topic, which then can no longer be undeleted.
@@ -75,7 +77,8 @@ extension Admin {
         let start = await now()
         _ = try await run(
             UndeleteTopicRequest(
-                topicID: id.uuid, newName: newName ?? "", allowsDataLoss: allowsDataLoss), operation)
+                topicID: id.uuid, newName: newName ?? "", allowsDataLoss: allowsDataLoss), operation
+        )
         while await now() - start < limit {
             let topic = try await run(ListDeletedTopicsRequest(topicID: id.uuid), operation)
                 .topics.first

@@ -59,7 +59,9 @@ extension Admin {
     ) async throws(ClientError) -> GroupDescription {
         try await withCoordinator(of: id, "describing group \(id)") {
             node, remaining throws(ClientError) -> GroupDescription in
-            if let group = try await consumerGroup(id, history: history, at: node, within: remaining) {
+            if let group = try await consumerGroup(
+                id, history: history, at: node, within: remaining)
+            {
                 return group
             }
             return try await classicGroup(id, history: history, at: node, within: remaining)

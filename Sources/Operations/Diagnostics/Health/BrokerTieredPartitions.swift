@@ -29,7 +29,8 @@ package struct BrokerTieredPartitions: Sendable {
         }.map { BrokerTieredPartitions(broker: $0, result: $1) }
     }
 
-    private static func statuses(in response: DescribeRemoteLogsResponse) -> [TieredPartitionStatus] {
+    private static func statuses(in response: DescribeRemoteLogsResponse) -> [TieredPartitionStatus]
+    {
         (JSONValue(bytes: response.statuses)?.array ?? []).compactMap { TieredPartitionStatus($0) }
     }
 }

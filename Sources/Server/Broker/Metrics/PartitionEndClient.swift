@@ -166,7 +166,8 @@ final class PartitionEndClient {
                 guard partition.errorCode == .none, let offsets = requested[key] else { continue }
                 found[key] = PartitionEnd(
                     highWatermark: Offset(partition.offset), offsets: offsets,
-                    records: (partition.firstRecordTimestamps ?? []).map(FirstRecord.init(encoded:)))
+                    records: (partition.firstRecordTimestamps ?? []).map(FirstRecord.init(encoded:))
+                )
             }
         }
         return found

@@ -75,7 +75,9 @@ enum ApiVersionsHandler {
         return isExpectedNode ? nil : .rebootstrapRequired
     }
 
-    private static func response(_ scope: RequestScope, _ table: APITable, includesPrivateAPIs: Bool) -> ApiVersionsResponse {
+    private static func response(
+        _ scope: RequestScope, _ table: APITable, includesPrivateAPIs: Bool
+    ) -> ApiVersionsResponse {
         var response = ApiVersionsResponse()
         let listener = scope.context.listener.kind
         for entry in table.entries where entry.listeners.contains(listener) {

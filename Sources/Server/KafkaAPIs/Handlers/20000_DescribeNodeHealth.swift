@@ -34,7 +34,9 @@ enum DescribeNodeHealthHandler {
         // Record that clients can reach this broker at its advertised address. This health request proves it, because
         // the admin tools send health requests only to advertised addresses.
         shard.context.node.health.recordClient(context.header.clientID)
-        let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) { respond(with: $0) }
+        let collector = ResultCollector<ShardHealthData>(count: shard.peers.count) {
+            respond(with: $0)
+        }
         let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
             peer.run { shard in

@@ -50,7 +50,8 @@ enum DescribeControllerHealthHandler {
     ///
     /// Each request opens a new connection, because only a new TLS handshake detects an expired certificate.
     private static func observeController(
-        _ id: BrokerID, at address: QuorumAddress, _ request: DescribeNodeHealthRequest, from node: Node,
+        _ id: BrokerID, at address: QuorumAddress, _ request: DescribeNodeHealthRequest,
+        from node: Node,
         then completion: @escaping (NodeResponse) -> Void
     ) {
         let loop = node.world.metadataLoop

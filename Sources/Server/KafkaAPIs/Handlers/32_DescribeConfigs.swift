@@ -104,7 +104,9 @@ enum DescribeConfigsHandler {
                 result.errorMessage = nil
                 return result
             }
-            if request.includeMirrorState { result.encodedMirrorState = mirrorState(of: id, view.image) }
+            if request.includeMirrorState {
+                result.encodedMirrorState = mirrorState(of: id, view.image)
+            }
             entries = { view.settings.topicEntries(view.overrides(.topic, resource.resourceName)) }
         case .broker where resource.resourceName.isEmpty:
             entries = { view.settings.clusterDefaultEntries }

@@ -61,7 +61,8 @@ enum BrokerRegistrationHandler {
             broker: BrokerID(request.brokerID), clusterID: request.clusterID,
             incarnationID: request.incarnationID, endpoints: endpoints, features: features,
             rack: request.rack, directories: request.logDirs.map { DirectoryID($0) },
-            previousEpoch: BrokerEpoch(request.registrant?.previousEpoch ?? request.previousBrokerEpoch),
+            previousEpoch: BrokerEpoch(
+                request.registrant?.previousEpoch ?? request.previousBrokerEpoch),
             process: request.registrant?.process)
     }
 }

@@ -100,7 +100,9 @@ package struct FetchResponseEncoder: ~Copyable {
         if isFlexible { frame.writer.unsignedVarint(0) }
     }
 
-    private mutating func partition(_ index: Int32, _ result: FetchPartitionResult) throws(EncodeError) {
+    private mutating func partition(_ index: Int32, _ result: FetchPartitionResult)
+        throws(EncodeError)
+    {
         frame.writer.int32(index)
         frame.writer.int16(result.error.downgradingStorageError(before: 6, in: version).rawValue)
         frame.writer.int64(result.highWatermark.rawValue)
@@ -137,7 +139,9 @@ package struct FetchResponseEncoder: ~Copyable {
         frame.add(runs)
     }
 
-    private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult) throws(EncodeError) {
+    private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult)
+        throws(EncodeError)
+    {
         let currentLeader = includesCurrentLeader ? result.currentLeader : nil
         guard
             result.divergingEpoch != nil || currentLeader != nil || !result.epochStarts.isEmpty
@@ -149,7 +153,8 @@ package struct FetchResponseEncoder: ~Copyable {
                 epoch: diverging.epoch.rawValue, endOffset: diverging.offset.rawValue)
         }
         if let leader = currentLeader {
-            data.currentLeader = .init(leaderID: leader.id.rawValue, leaderEpoch: leader.epoch.rawValue)
+            data.currentLeader = .init(
+                leaderID: leader.id.rawValue, leaderEpoch: leader.epoch.rawValue)
         }
         data.epochStarts = EpochStartsField.field(listing: result.epochStarts)
         data.tombstoneRemovalEnd = result.tombstoneRemoval?.end.rawValue

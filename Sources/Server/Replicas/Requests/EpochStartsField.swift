@@ -14,7 +14,8 @@ enum EpochStartsField {
     /// Returns no entries if `data` lacks the field.
     static func entries(in data: FetchResponse.PartitionData) -> [LeaderEpochCache.Entry] {
         (data.epochStarts ?? []).map {
-            LeaderEpochCache.Entry(epoch: LeaderEpoch($0.epoch), startOffset: Offset($0.startOffset))
+            LeaderEpochCache.Entry(
+                epoch: LeaderEpoch($0.epoch), startOffset: Offset($0.startOffset))
         }
     }
 }

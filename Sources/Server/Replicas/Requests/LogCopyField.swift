@@ -25,5 +25,7 @@ package struct LogCopyField: Sendable {
     }
 
     /// The value for `FetchRequest.FetchPartition.logCopy`.
-    var field: FetchRequest.LogCopy { .init(followerID: follower.rawValue, endOffset: end.rawValue) }
+    var field: FetchRequest.LogCopy {
+        .init(followerID: follower.rawValue, endOffset: end.rawValue)
+    }
 }

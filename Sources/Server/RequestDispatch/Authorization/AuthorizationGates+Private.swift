@@ -15,7 +15,8 @@ extension AuthorizationGate {
             guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }
             return .denied(.init(errorCode: .clusterAuthorizationFailed))
         },
-        .describeControllerHealth: .cluster(DescribeControllerHealthRequest.self, .describe, \.errorCode),
+        .describeControllerHealth: .cluster(
+            DescribeControllerHealthRequest.self, .describe, \.errorCode),
         .describeRemoteLogs: .cluster(DescribeRemoteLogsRequest.self, .describe, \.errorCode),
         .describeRemoteSizes: .cluster(DescribeRemoteSizesRequest.self, .describe, \.errorCode),
         // The request chooses the topic's ID, so the CREATE permission on the topic is not enough.
@@ -23,7 +24,8 @@ extension AuthorizationGate {
         // The controller authorizes the topic, because only it can reliably resolve topic IDs.
         .listDeletedTopics: .passThrough, .undeleteTopic: .passThrough,
         .purgeDeletedTopic: .passThrough,
-        .reportDeletedTopics: .cluster(ReportDeletedTopicsRequest.self, .clusterAction, \.errorCode),
+        .reportDeletedTopics: .cluster(
+            ReportDeletedTopicsRequest.self, .clusterAction, \.errorCode),
         .describeClusterMirrors: .checking(DescribeClusterMirrorsRequest.self) { _, _, access in
             guard !access.authorize(.describe) else { return .allowed }
             let message = "Describing a mirror requires the DESCRIBE permission on the cluster."
@@ -34,7 +36,8 @@ extension AuthorizationGate {
             let message = "Changing a mirror requires the ALTER permission on the cluster."
             return .denied(.init(errorCode: .clusterAuthorizationFailed, errorMessage: message))
         },
-        .describeMirrorProgress: .cluster(DescribeMirrorProgressRequest.self, .clusterAction, \.errorCode),
+        .describeMirrorProgress: .cluster(
+            DescribeMirrorProgressRequest.self, .clusterAction, \.errorCode),
         .commitMirrorChange: .cluster(CommitMirrorChangeRequest.self, .clusterAction, \.errorCode),
     ]
 }

@@ -86,7 +86,8 @@ extension AuthorizationGate {
             }
             return .denied(response)
         },
-        .describeQuorum: .cluster(DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
+        .describeQuorum: .cluster(
+            DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
         .updateFeatures: .cluster(
             UpdateFeaturesRequest.self, .alter, \.errorCode, \.errorMessage),
         .unregisterBroker: .cluster(

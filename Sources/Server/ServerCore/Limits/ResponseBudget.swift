@@ -149,6 +149,7 @@ extension ApiKey {
         .describeLogDirs, .describeProducers, .describeAcls, .describeClientQuotas,
         .describeUserScramCredentials, .describeDelegationToken, .listGroups, .describeGroups,
         .consumerGroupDescribe, .shareGroupDescribe, .streamsGroupDescribe, .offsetFetch,
-        .describeShareGroupOffsets, .listTransactions, .describeTransactions, .describeRemoteLogs, .describeControllerHealth,
+        .describeShareGroupOffsets, .listTransactions, .describeTransactions, .describeRemoteLogs,
+        .describeControllerHealth,
     ]
 }

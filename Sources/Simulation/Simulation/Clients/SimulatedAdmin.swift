@@ -53,7 +53,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
         if let attachment {
             let request = AttachTopicRequest(
-                name: name, topicID: attachment.id.uuid, leaderEpoch: attachment.leaderEpoch.rawValue,
+                name: name, topicID: attachment.id.uuid,
+                leaderEpoch: attachment.leaderEpoch.rawValue,
                 numPartitions: partitionCount, replicationFactor: replicationFactor,
                 configs: settings.map { .init(name: $0, value: $1) }, timeoutMs: Self.serverTimeout)
             return perform("attach \(name)", request, to: destination) { handle($0.errorCode) }

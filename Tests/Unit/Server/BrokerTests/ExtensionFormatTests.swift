@@ -1,10 +1,10 @@
 import Bytes
-import Health
 import InternalRecords
 import LogStorage
 import Metadata
 import Model
 import Ports
+import PrivateMessages
 import Raft
 import TestSupport
 import Testing
@@ -21,7 +21,7 @@ import WireMessages
 @testable import RequestPipeline
 @testable import ServerCore
 
-/// The tags and the bytes of the tagged fields that Martlet adds to Kafka's requests, responses and internal records.
+/// The tags and the bytes of the extension fields that Martlet adds to Kafka's requests, responses and internal records.
 /// Nodes of different versions exchange these fields during an upgrade, so an expected value must never change
 /// (docs/design/formats.md).
 @Suite("Frozen wire extensions")
@@ -46,16 +46,27 @@ struct ExtensionFormatTests {
         LogEndRequest(key: PartitionKey(TopicID(id), 3), leaderEpoch: LeaderEpoch(4))
     }
 
-    /// Checks that `fields` is one field with `tag` and the bytes in `hex`, in which spaces are ignored.
-    private func expect(
-        _ fields: [RawTaggedField], _ tag: UInt32, _ hex: String,
+    /// Checks that the encoding of `message` has the tagged field `tag` with the bytes in `hex`, in which spaces are
+    /// ignored. Also checks that the message is decoded as it was encoded.
+    private func expect<Message: WireMessage>(
+        _ message: Message, _ tag: UInt32, _ hex: String,
         sourceLocation: SourceLocation = #_sourceLocation
-    ) {
-        let digits = fields.flatMap(\.data.array).map {
-            String($0 >> 4, radix: 16) + String($0 & 15, radix: 16)
+    ) throws {
+        let digits = Array(hex.filter { $0 != " " })
+        let value = stride(from: 0, to: digits.count, by: 2).compactMap {
+            UInt8(String(digits[$0...$0 + 1]), radix: 16)
         }
-        #expect(fields.map(\.tag) == [tag], sourceLocation: sourceLocation)
-        #expect(digits.joined() == hex.filter { $0 != " " }, sourceLocation: sourceLocation)
+        var (field, writer) = (ByteWriter(), ByteWriter())
+        field.unsignedVarint(tag)
+        field.unsignedVarint(UInt32(value.count))
+        field.bytes(value)
+        let version = Message.validVersions.upperBound
+        try message.encode(to: &writer, version: version)
+        let (expected, encoded) = (field.finish().array, writer.finish())
+        #expect(encoded.array.firstRange(of: expected) != nil, sourceLocation: sourceLocation)
+        var reader = ByteReader(encoded)
+        #expect(
+            try Message(from: &reader, version: version) == message, sourceLocation: sourceLocation)
     }
 
     /// Returns the response to `request` from a broker that has the metadata `image`.
@@ -77,91 +88,79 @@ struct ExtensionFormatTests {
         return try decodeResponse(Response.self, version: version, from: body).message
     }
 
-    @Test func `the fields of BrokerRegistration keep their encoding`() {
+    @Test func `the fields of BrokerRegistration keep their encoding`() throws {
         let process = BrokerProcess(id: id, followsCleanShutdown: true, isRelocated: true)
-        let field = MembershipFields.field(process, previousEpoch: BrokerEpoch(3))
-        expect([field], 0x4d0a, "\(idBytes) 0000000000000003 01 00 01")
-        #expect(MembershipFields.process(in: [field])?.process == process)
-        expect([MembershipFields.duplicateVerdict], 0x4d0b, "")
+        var (request, response) = (BrokerRegistrationRequest(), BrokerRegistrationResponse())
+        request.registrant = .init(process, previousEpoch: BrokerEpoch(3))
+        try expect(request, 0x4d0a, "\(idBytes) 0000000000000003 01 00 01")
+        #expect(request.registrant?.process == process)
+        response.isDuplicate = true
+        try expect(response, 0x4d0b, "")
     }
 
-    @Test func `the fields of a BrokerHeartbeat request keep their encoding`() {
+    @Test func `the fields of a BrokerHeartbeat request keep their encoding`() throws {
         let logEnd = ReplicaLogEnd(
-            request: logEndRequest, endOffset: 6, highWatermark: 5,
+            request: logEndRequest, startOffset: 2, endOffset: 6, highWatermark: 5,
             epochEnds: [OffsetAndEpoch(offset: 8, epoch: LeaderEpoch(7))])
-        let fields = MembershipFields.fields([logEnd])
-        expect(
-            fields, 0x4d0c,
-            "01 \(idBytes) 00000003 00000004 0000000000000006 0000000000000005 01 00000007 0000000000000008"
-        )
-        #expect(MembershipFields.logEnds(in: fields) == [logEnd])
-        expect(MembershipFields.fields(echoing: [id]), 0x4d0d, "01 \(idBytes)")
-        let report = PeerReachabilityReport(peers: [
-            BrokerID(1): .reachable, BrokerID(2): .undecided, BrokerID(3): .unreachable,
-        ])
-        expect([report.field], 0x4d74, "00000001 00 00000002 01 00000003 02")
-        #expect(PeerReachabilityReport(in: [report.field]) == report)
-        expect([CommitRequest.field], 0x4d7b, "")
+        var request = BrokerHeartbeatRequest()
+        (request.replicaLogEnds, request.echoedProcesses) = ([logEnd], [id])
+        request.peerReachability = [1: .reachable, 2: .undecided, 3: .unreachable]
+        request.requestsCommit = true
+        try expect(
+            request, 0x4d10,
+            "\(idBytes) 00000003 00000004 0000000000000002 0000000000000006 0000000000000005"
+                + "02 00000007 0000000000000008")
+        try expect(request, 0x4d11, idBytes)
+        try expect(request, 0x4d74, "00000001 00 00000002 01 00000003 02")
+        try expect(request, 0x4d7b, "")
+        #expect(request.replicaLogEnds == [logEnd] && request.echoedProcesses == [id])
     }
 
-    @Test func `the log start offsets of a BrokerHeartbeat request keep their encoding`() {
-        let logEnds = [Offset(0), Offset(2)].map {
-            ReplicaLogEnd(
-                request: logEndRequest, startOffset: $0, endOffset: 6, highWatermark: 5,
-                epochEnds: [])
-        }
-        let fields = MembershipFields.fields(logEnds)
-        expect(Array(fields.dropFirst()), 0x4d0e, "02 0000000000000000 0000000000000002")
-        #expect(MembershipFields.logEnds(in: fields) == logEnds)
+    @Test func `the fields of a BrokerHeartbeat response keep their encoding`() throws {
+        let rejected = RejectedProcess(
+            broker: BrokerID(5), processID: id, address: "h:1", isDuplicate: true)
+        var response = BrokerHeartbeatResponse()
+        (response.logEndRequests, response.rejections) = ([logEndRequest], [rejected])
+        response.feedback = .init(committedOffset: 9, isUnreachable: true)
+        try expect(response, 0x4d10, "\(idBytes) 00000003 00000004")
+        try expect(response, 0x4d11, "00000005 \(idBytes) 01 04 683a31")
+        try expect(response, 0x4d75, "0000000000000009 01")
+        #expect(response.logEndRequests == [logEndRequest] && response.rejections == [rejected])
     }
 
-    @Test func `the fields of a BrokerHeartbeat response keep their encoding`() {
-        var reply = BrokerHeartbeatReply(isCaughtUp: true, isFenced: false, shouldShutDown: false)
-        reply.logEndRequests = [logEndRequest]
-        reply.rejectedProcesses = [
-            RejectedProcess(broker: BrokerID(5), processID: id, address: "h:1", isDuplicate: true)
-        ]
-        let fields = MembershipFields.fields(reply)
-        expect(Array(fields.prefix(1)), 0x4d0c, "01 \(idBytes) 00000003 00000004")
-        expect(Array(fields.dropFirst()), 0x4d0d, "01 00000005 \(idBytes) 01 03 683a31")
-        #expect(MembershipFields.logEndRequests(in: fields) == reply.logEndRequests)
-        #expect(MembershipFields.rejectedProcesses(in: fields) == reply.rejectedProcesses)
-        let feedback = HeartbeatFeedback(committedOffset: 9, isUnreachable: true)
-        expect([feedback.field], 0x4d75, "0000000000000009 01")
-        #expect(HeartbeatFeedback(in: [feedback.field]) == feedback)
-    }
-
-    @Test func `the fields of Fetch keep their encoding`() {
+    @Test func `the fields of a Fetch request keep their encoding`() throws {
         let disk = SlowDiskReport(
             directory: DirectoryID(id), path: "/d",
             confirmation: .init(latency: .milliseconds(4), reference: .milliseconds(3)))
-        expect([disk.field], 0x4d53, "\(idBytes) 00000004 00000003 2f64")
-        #expect(SlowDiskReport(in: [disk.field]) == disk)
-        expect([ReferenceLatencyReport(latency: .milliseconds(5)).field], 0x4d55, "00000005")
-        expect(
-            [LogCopyField(follower: BrokerID(1), end: 2).field], 0x4d56, "00000001 0000000000000002"
-        )
-        let starts = EpochStartsField.field(listing: [.init(epoch: 1, startOffset: 2)])
-        expect([starts], 0x4d57, "00000001 0000000000000002")
-        #expect(EpochStartsField.entries(in: [starts]) == [.init(epoch: 1, startOffset: 2)])
+        var (request, partition) = (FetchRequest(), FetchRequest.FetchPartition())
+        request.slowDisk = disk.field
+        request.referenceLatencyMs = ReferenceLatencyReport(latency: .milliseconds(5)).field
+        partition.logCopy = LogCopyField(follower: BrokerID(1), end: 2).field
+        request.topics = [.init(partitions: [partition])]
+        try expect(request, 0x4d53, "\(idBytes) 00000004 00000003 2f64")
+        #expect(SlowDiskReport(in: request) == disk)
+        try expect(request, 0x4d55, "00000005")
+        try expect(request, 0x4d56, "00000001 0000000000000002")
     }
 
-    @Test func `the tombstone removal end of a Fetch response keeps its encoding`() {
-        var writer = ByteWriter()
-        TombstoneRemovalField(end: 2).write(to: &writer)
-        let bytes = writer.finish()
-        #expect(bytes.array == [0xd8, 0x9a, 0x01, 8, 0, 0, 0, 0, 0, 0, 0, 2])
-        #expect(
-            TombstoneRemovalField(in: [RawTaggedField(tag: 0x4d58, data: bytes[4..<12])])?.end == 2)
+    @Test func `the fields of a Fetch response keep their encoding`() throws {
+        var data = FetchResponse.PartitionData()
+        data.epochStarts = EpochStartsField.field(listing: [.init(epoch: 1, startOffset: 2)])
+        data.tombstoneRemovalEnd = 3
+        let response = FetchResponse(responses: [.init(partitions: [data])])
+        try expect(response, 0x4d57, "00000001 0000000000000002")
+        try expect(response, 0x4d58, "0000000000000003")
+        #expect(EpochStartsField.entries(in: data) == [.init(epoch: 1, startOffset: 2)])
     }
 
-    @Test func `the log origin of a Fetch request for the metadata log keeps its encoding`() {
+    @Test func `the log origin of a Fetch request for the metadata log keeps its encoding`() throws
+    {
         var fetch = Raft.Request.FetchRequest(
             term: Term(1), replica: ReplicaKey(BrokerID(2)), offset: Offset(3),
             lastEpoch: LeaderEpoch(1), highWatermark: nil, maxWait: .zero, maxBytes: 4)
         fetch.logOrigin = 0x8102_0304
         let request = FetchRequest(fetch, clusterID: "a")
-        expect(request.unknownTaggedFields, 0x4d6a, "81020304")
+        try expect(request, 0x4d6a, "81020304")
         #expect(request.quorumRequest(version: 17) == .fetch(fetch))
     }
 
@@ -178,101 +177,115 @@ struct ExtensionFormatTests {
         #expect(driver.committedLogOrigin() == batch.integer(at: 17, as: UInt32.self))
     }
 
-    @Test func `the field of ListOffsets keeps its encoding`() {
-        expect([FirstRecordLookup.field(requesting: [Offset(7)])], 0x4d54, "0000000000000007")
+    @Test func `the fields of ListOffsets keep their encoding`() throws {
+        var query = ListOffsetsRequest.ListOffsetsPartition()
+        query.firstRecordOffsets = [7]
+        try expect(
+            ListOffsetsRequest(topics: [.init(partitions: [query])]), 0x4d54, "0000000000000007")
+        var result = ListOffsetsResponse.ListOffsetsPartitionResponse()
         let records: [FirstRecord] = [.written(at: Timestamp(3)), .unknown, .absent]
-        expect(
-            [FirstRecordLookup.field(reporting: records)], 0x4d54,
+        result.firstRecordTimestamps = records.map(\.encoded)
+        try expect(
+            ListOffsetsResponse(topics: [.init(partitions: [result])]), 0x4d54,
             "0000000000000003 ffffffffffffffff fffffffffffffffe")
     }
 
-    @Test func `the fields of ApiVersions, Envelope and CreateTopics keep their encoding`() {
-        let identity = NodeIdentity(nodeID: BrokerID(1), clusterID: "a")
-        expect([identity.field], 0x4d4e, "00000001 e40c292c")
-        expect([ForwardingID(id).field], 0x4d88, "41414141414141414141454141414141414141414167")
-        var topic = CreateTopicsRequest.CreatableTopic()
-        topic.attachment = (TopicID(id), LeaderEpoch(3))
-        expect(topic.unknownTaggedFields, 0x4d66, "\(idBytes) 00000003")
-        #expect(topic.attachment?.id == TopicID(id) && topic.attachment?.leaderEpoch == 3)
+    @Test func `the fields of ApiVersions and Envelope keep their encoding`() throws {
+        var (versions, envelope) = (ApiVersionsResponse(), EnvelopeRequest())
+        versions.responder = NodeIdentity(nodeID: BrokerID(1), clusterID: "a").field
+        try expect(versions, 0x4d4e, "00000001 e40c292c")
+        envelope.forwardingID = id
+        try expect(envelope, 0x4d89, idBytes)
     }
 
-    @Test func `the fields of DescribeCluster keep their encoding`() {
+    @Test func `the fields of DescribeCluster keep their encoding`() throws {
         let report = BrokerHealthReport(
             brokerID: BrokerID(1), metadataAge: .milliseconds(2), isMetadataStale: true,
             metadataOffset: 3, metadataDigest: 4, problem: "p", unusableLogCount: 5)
-        expect(
-            [report.field], 0x4d76,
-            "00000001 00000002 01 0000000000000003 0000000000000004 00000005 70")
-        #expect(BrokerHealthReport(in: [report.field]) == report)
-        expect([DuplicateBrokerField.field(address: "h:1")], 0x4d0f, "683a31")
+        var response = DescribeClusterResponse(brokers: [.init()])
+        response.brokerHealth = report.field
+        response.brokers[0].duplicateAddress = "h:1"
+        try expect(
+            response, 0x4d76, "00000001 00000002 01 0000000000000003 0000000000000004 00000005 70")
+        #expect(BrokerHealthReport(in: response) == report)
+        try expect(response, 0x4d0f, "683a31")
     }
 
     @Test func `the metadata term of a DescribeCluster response keeps its encoding`() throws {
         var image = MetadataImage()
         image.advance(to: MetadataPosition(lastOffset: 1, term: 2, timestamp: 3))
         var request = DescribeClusterRequest()
-        request.unknownTaggedFields = [RawTaggedField(tag: 0x4d77, data: .empty)]
+        request.includeMetadataTerm = true
+        try expect(request, 0x4d77, "")
         let described: DescribeClusterResponse = try response(to: request, version: 2, image)
-        expect(described.unknownTaggedFields, 0x4d77, "00000002")
+        try expect(described, 0x4d77, "00000002")
     }
 
-    @Test func `the remote sizes of deleted topics keep their JSON`() throws {
-        let idText = "AAAAAAAAAAEAAAAAAAAAAg"
+    @Test func `the fields that hold an encoded message keep their tags`() throws {
+        var (groups, configs) = (
+            DescribeGroupsResponse(groups: [.init()]), DescribeConfigsResponse(results: [.init()])
+        )
+        groups.groups[0].encodedHistory = [1, 0]
+        configs.results[0].encodedMirrorState = [1, 0]
+        try expect(groups, 0x4d4c, "0100")
+        try expect(configs, 0x4da0, "0100")
+    }
+
+    @Test func `a broker reports the remote size of a deleted topic and omits an unknown topic`()
+        throws
+    {
         var image = MetadataImage()
         let layout = DeletedTopicLayout().configValues()[0]
         for (name, value) in [("name", "t"), ("retained.since.ms", "1"), ("layout.0", layout)] {
             let record = ConfigRecord(
                 resourceType: ConfigResourceKind.deletedTopic.rawValue,
-                resourceName: Identifier(idText), name: name, value: value)
+                resourceName: Identifier(id.description), name: name, value: value)
             _ = try image.apply(.config(record))
         }
-        var request = DescribeLogDirsRequest()
-        request.unknownTaggedFields = [
-            RawTaggedField(tag: 0x4d63, data: SharedBytes(utf8: "unknown,\(idText)"))
-        ]
-        let described: DescribeLogDirsResponse = try response(to: request, version: 4, image)
-        let field = try #require(described.unknownTaggedFields.first { $0.tag == 0x4d63 })
-        #expect(field.data.utf8 == #"[{"topicId":"\#(idText)","remoteSize":0}]"#)
+        let request = DescribeRemoteSizesRequest(topicIDs: [UUID(high: 9, low: 9), id])
+        let described: DescribeRemoteSizesResponse = try response(to: request, version: 0, image)
+        #expect(described.topics == [.init(topicID: id, sizeBytes: 0)])
     }
 
     @Test func `the fields of the remote log metadata records keep their encoding`() throws {
         var segment = RemoteLogSegmentMetadataRecord()
-        segment.setTransactionIndexChecksum(0x8102_0304)
-        expect(segment.unknownTaggedFields, 0x4d64, "81020304")
-        #expect(try segment.transactionIndexChecksum() == 0x8102_0304)
+        segment.transactionIndexChecksum = 0x8102_0304
+        try expect(segment, 0x4d64, "81020304")
         var update = RemoteLogSegmentMetadataUpdateRecord()
-        update.setLogStart(2, leaderEpoch: 1)
-        update.setMarkTime(3)
-        expect(Array(update.unknownTaggedFields.prefix(1)), 0x4d62, "00000001 0000000000000002")
-        expect(Array(update.unknownTaggedFields.dropFirst()), 0x4d65, "0000000000000003")
-        let logStart = try #require(try update.logStart())
-        #expect(logStart.offset == 2 && logStart.leaderEpoch == 1)
-        #expect(try update.markTime() == 3)
+        (update.logStart, update.markTimeMs) = (.init(leaderEpoch: 1, offset: 2), 3)
+        try expect(update, 0x4d62, "00000001 0000000000000002")
+        try expect(update, 0x4d65, "0000000000000003")
     }
 
     @Test func `the description in a streams group's topology record keeps its encoding`() throws {
         // One subtopology "0" has the node "n" of type 1, with the source topic "t". There are no global stores.
-        let bytes: [UInt8] = [2, 2, 0x30, 2, 2, 0x6e, 1, 2, 2, 0x74, 0, 1, 1, 0, 0, 1, 0]
-        var topology = StreamsGroupTopologyValue()
-        topology.unknownTaggedFields = [RawTaggedField(tag: 0x4d44, data: SharedBytes(bytes))]
-        var reader = ByteReader(try #require(topology.encodedDescription))
+        var reader = ByteReader([2, 2, 0x30, 2, 2, 0x6e, 1, 2, 2, 0x74, 0, 1, 1, 0, 0, 1, 0])
         let description = try StreamsGroupDescribeResponse.TopologyDescription(
             from: &reader, version: 1)
         try reader.finish()
         let node = try #require(description.subtopologies.first?.nodes.first)
         #expect(description.subtopologies.map(\.subtopologyID) == ["0"])
         #expect(node.name == "n" && node.nodeType == 1 && node.sourceTopics == ["t"])
+        var topology = StreamsGroupTopologyValue()
         topology.encodedDescription = SharedBytes([1, 1, 0])
-        expect(topology.unknownTaggedFields, 0x4d44, "01 01 00")
+        try expect(topology, 0x4d44, "01 01 00")
     }
 
-    /// `golden.txt` of `WireMessagesTests` has the bytes of the messages that have a schema.
-    @Test func `the fields that hold a message with a schema or JSON keep their tags`() {
-        #expect(DeletedTopicsCommand.tag == 0x4d32 && DeletedTopicReport.tag == 0x4d32)
-        #expect(ClusterMirrorCommand.tag == 0x4da0 && MirroredAcls.tag == 0x4da0)
-        #expect(ClusterMirrorQuery.tag == 0x4da1 && ClusterMirrorReport.tag == 0x4da1)
-        #expect(GroupHistory.tag == 0x4d4c)
-        #expect(NodeHealthData.tag == 0x4d79 && NodeHealthData.controllersTag == 0x4d7a)
-        #expect(DescribeLogDirsRequest.remoteLogsTag == 0x4d61)
+    @Test func `the key of a retained offset keeps its record type`() throws {
+        let record = GroupRecord.retainedOffset(.init(group: "g", topicID: id, partition: 3), nil)
+        let key = try record.framed().key
+        #expect(key.array.starts(with: [0x4d, 0x32, 0, 1, 0x67]))
+        #expect(try GroupRecord(key: key, value: nil) == record)
+    }
+
+    /// `golden.txt` of `WireMessagesTests` has the bytes of their messages.
+    @Test func `the private APIs keep their keys`() {
+        let names = [
+            "DescribeNodeHealth", "DescribeControllerHealth", "DescribeRemoteLogs",
+            "DescribeRemoteSizes", "AttachTopic", "ListDeletedTopics", "UndeleteTopic",
+            "PurgeDeletedTopic", "ReportDeletedTopics", "DescribeClusterMirrors",
+            "AlterClusterMirror", "DescribeMirrorProgress", "CommitMirrorChange",
+        ]
+        #expect((20_000...20_012).map { ApiKey(rawValue: $0).description } == names)
     }
 }

@@ -26,7 +26,9 @@ import WireMessages
         return writer.finish()
     }
 
-    private func decoded(_ bytes: SharedBytes, elementBudget: Int = 100_000) throws -> [ReplicaLogEnd] {
+    private func decoded(_ bytes: SharedBytes, elementBudget: Int = 100_000) throws
+        -> [ReplicaLogEnd]
+    {
         var reader = ByteReader(bytes, elementBudget: elementBudget)
         return try BrokerHeartbeatRequest(from: &reader, version: 2).replicaLogEnds
     }
@@ -42,7 +44,8 @@ import WireMessages
         let start = bytes.count - 73
         try #require(bytes[start - 1] == 73)
         for size in 1..<73 {
-            let truncated = Array(bytes[..<(start - 1)]) + [UInt8(size)] + bytes[start..<start + size]
+            let truncated =
+                Array(bytes[..<(start - 1)]) + [UInt8(size)] + bytes[start..<start + size]
             #expect(throws: DecodeError.self) { try decoded(SharedBytes(truncated)) }
         }
     }
@@ -54,7 +57,9 @@ import WireMessages
         }
     }
 
-    @Test func `the log ends count against the entry limit by their size and not by their number`() throws {
+    @Test func `the log ends count against the entry limit by their size and not by their number`()
+        throws
+    {
         let most = Array(repeating: logEnd(epochCount: 8), count: LogEndRequest.countMax)
         let bytes = try encoded(most)
         #expect(try decoded(bytes, elementBudget: 6_000) == most)
