@@ -207,7 +207,7 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Tools": [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
-        module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", "YAML", for: .size),
+        module("AdminTools", uses: "Balancing", "LogDirectories", "ToolKit", "YAML", for: .size),
         module("TieredBucket", uses: "ObjectStore", "RemoteStorage", "ToolKit", for: .size),
         module("ClientTools", uses: "RegistryClient", "TieredBucket"),
         module("StorageTools", uses: "QuorumRecovery", "RegistryServer", "ToolKit", for: .size),

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogDirectories
 public import LogStorage
 public import Model
 internal import Ports

@@ -1,5 +1,6 @@
 internal import Bytes
 package import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 package import Metadata
 package import Model

@@ -2,8 +2,9 @@ public import Bytes
 internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
+public import LogIntegrity
 internal import LogManager
-public import LogStorage
+internal import LogStorage
 public import Metadata
 public import Model
 public import Ports

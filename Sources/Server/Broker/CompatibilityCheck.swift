@@ -1,6 +1,7 @@
 public import Configuration
 internal import Health
 internal import KRaftServer
+internal import LogDirectories
 internal import LogManager
 internal import LogStorage
 internal import Model

@@ -2,6 +2,7 @@ internal import Configuration
 internal import Health
 internal import InternalRecords
 internal import KRaftServer
+internal import LogDirectories
 internal import LogManager
 internal import LogStorage
 internal import Model

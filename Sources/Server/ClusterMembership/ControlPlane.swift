@@ -3,6 +3,7 @@ internal import Configuration
 internal import Controller
 package import InternalRecords
 package import KRaftServer
+internal import LogDirectories
 package import LogManager
 internal import LogStorage
 package import Metadata

@@ -1,4 +1,7 @@
 internal import Bytes
+internal import Journaling
+internal import LogDirectories
+internal import LogIntegrity
 internal import LogStorage
 internal import Model
 internal import Records

@@ -1,4 +1,5 @@
 internal import Broker
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 

@@ -1,6 +1,7 @@
 internal import BackupCore
 internal import BackupRuntime
 internal import Diagnostics
+internal import Health
 internal import Model
 internal import TextFormats
 package import ToolKit

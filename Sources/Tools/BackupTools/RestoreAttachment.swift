@@ -3,7 +3,9 @@ internal import BackupRuntime
 internal import Bytes
 internal import Configuration
 internal import Diagnostics
+internal import Health
 internal import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Ports

@@ -4,6 +4,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import Diagnostics
+internal import Health
 internal import InternalRecords
 internal import Model
 internal import Platform

@@ -3,6 +3,7 @@ internal import BackupRuntime
 internal import Bytes
 internal import ClientRuntime
 internal import Diagnostics
+internal import Health
 internal import Model
 internal import Records
 internal import TextFormats

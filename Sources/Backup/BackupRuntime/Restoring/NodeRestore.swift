@@ -1,6 +1,7 @@
 package import BackupCore
 internal import Bytes
 internal import InternalRecords
+internal import LogDirectories
 package import LogStorage
 internal import Model
 internal import Ports

@@ -1,5 +1,6 @@
 internal import BackupCore
 internal import Bytes
+internal import LogDirectories
 internal import LogStorage
 package import Model
 package import Ports

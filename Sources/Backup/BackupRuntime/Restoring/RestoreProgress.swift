@@ -1,5 +1,6 @@
 internal import BackupCore
 internal import Bytes
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Ports

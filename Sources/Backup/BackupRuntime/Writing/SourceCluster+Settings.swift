@@ -4,7 +4,7 @@ package import ClientRuntime
 package import InternalRecords
 internal import Model
 internal import Ports
-package import Wire
+internal import Wire
 package import WireMessages
 
 extension SourceCluster {

@@ -1,6 +1,7 @@
 internal import Diagnostics
 internal import ClientRuntime
 internal import HTTP
+internal import Health
 internal import Model
 internal import Platform
 internal import Ports

@@ -1,4 +1,5 @@
 internal import Diagnostics
+internal import Health
 
 extension Remedy {
     /// Replacement texts for the remedies that mention a command-line option of the tool that prints them. The web

@@ -1,4 +1,5 @@
 internal import LogCompaction
+internal import LogIntegrity
 public import Model
 internal import Ports
 internal import ProducerState

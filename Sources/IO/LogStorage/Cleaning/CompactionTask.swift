@@ -1,5 +1,7 @@
 internal import Bytes
 internal import LogCompaction
+internal import LogDirectories
+internal import LogIntegrity
 internal import Model
 internal import Ports
 internal import ProducerState

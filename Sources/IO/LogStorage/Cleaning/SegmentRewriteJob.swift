@@ -1,3 +1,4 @@
+public import LogDirectories
 public import Model
 internal import Ports
 internal import ProducerState

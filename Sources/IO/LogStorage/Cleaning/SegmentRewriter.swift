@@ -1,4 +1,6 @@
 internal import Bytes
+internal import LogDirectories
+internal import LogIntegrity
 internal import Model
 internal import Ports
 internal import ProducerState

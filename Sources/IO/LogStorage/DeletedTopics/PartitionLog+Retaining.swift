@@ -1,3 +1,5 @@
+public import LogDirectories
+public import LogIntegrity
 public import Model
 public import Ports
 public import Replication

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogDirectories
 internal import Model
 internal import Ports
 

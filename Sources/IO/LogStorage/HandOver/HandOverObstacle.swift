@@ -1,3 +1,4 @@
+internal import LogIntegrity
 public import Model
 
 /// A reason why a log directory is not ready for use by Apache Kafka (decision 0508). As long as such a reason exists,

@@ -1,3 +1,4 @@
+public import LogDirectories
 internal import Model
 public import Ports
 internal import Records

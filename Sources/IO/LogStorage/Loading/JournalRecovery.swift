@@ -1,4 +1,6 @@
 internal import Journaling
+public import LogDirectories
+internal import LogIntegrity
 public import Model
 public import Ports
 

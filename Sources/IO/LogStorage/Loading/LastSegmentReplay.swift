@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Journaling
+internal import LogDirectories
 internal import Model
 internal import Ports
 

@@ -1,3 +1,5 @@
+internal import LogDirectories
+internal import LogIntegrity
 internal import Model
 internal import Ports
 internal import ProducerState

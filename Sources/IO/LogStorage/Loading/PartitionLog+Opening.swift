@@ -1,4 +1,6 @@
 internal import Bytes
+public import LogDirectories
+public import LogIntegrity
 public import Model
 public import Ports
 

@@ -1,4 +1,5 @@
 internal import Bytes
+public import LogDirectories
 public import Model
 internal import Ports
 public import Replication

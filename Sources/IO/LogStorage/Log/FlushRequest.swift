@@ -1,3 +1,5 @@
+internal import LogDirectories
+internal import LogIntegrity
 public import Model
 public import Ports
 

@@ -1,3 +1,6 @@
+public import LogDirectories
+public import LogIntegrity
+
 /// A summary of the damage that was found and repaired while a partition log was opened. The summary is mainly used for
 /// messages in the broker's diagnostic log.
 public struct LogRecoveryReport: Hashable, Sendable {

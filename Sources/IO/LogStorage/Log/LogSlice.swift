@@ -1,4 +1,5 @@
 public import Bytes
+public import LogDirectories
 public import Model
 public import Ports
 

@@ -1,4 +1,6 @@
 internal import LogCompaction
+public import LogDirectories
+internal import LogIntegrity
 public import Model
 internal import Ports
 internal import ProducerState

@@ -1,3 +1,4 @@
+internal import LogDirectories
 public import Model
 internal import Ports
 internal import Records

@@ -1,4 +1,5 @@
 internal import LogCompaction
+public import LogDirectories
 public import Model
 internal import Records
 

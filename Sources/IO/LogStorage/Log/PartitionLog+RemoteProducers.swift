@@ -1,4 +1,6 @@
 internal import Bytes
+public import LogDirectories
+internal import LogIntegrity
 public import Model
 internal import Ports
 public import ProducerState

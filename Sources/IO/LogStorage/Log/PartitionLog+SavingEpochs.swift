@@ -1,4 +1,5 @@
 public import Bytes
+public import LogDirectories
 public import Model
 internal import Ports
 internal import Records

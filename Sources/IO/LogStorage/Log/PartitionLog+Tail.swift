@@ -1,5 +1,7 @@
 public import Bytes
 internal import Journaling
+public import LogDirectories
+internal import LogIntegrity
 internal import Model
 internal import Ports
 

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Compression
+public import LogDirectories
 public import Model
 internal import Ports
 public import Records

@@ -1,3 +1,5 @@
+public import LogDirectories
+internal import LogIntegrity
 public import Model
 
 /// The methods that resolve unexplained offset gaps (docs/design/storage.md).

@@ -1,4 +1,5 @@
 public import Bytes
+internal import LogIntegrity
 public import Model
 internal import Records
 

@@ -1,4 +1,6 @@
 internal import Bytes
+internal import LogDirectories
+public import LogIntegrity
 public import Ports
 
 extension ManifestHead {

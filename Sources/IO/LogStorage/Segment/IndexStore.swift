@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogDirectories
 internal import Ports
 
 /// The on-disk part of an index: `count` contiguous, fixed-size entries in ascending order.

@@ -1,4 +1,5 @@
 internal import Bytes
+package import LogDirectories
 internal import Model
 package import Ports
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogDirectories
 internal import Model
 
 /// The `.index` file, which maps offsets to batch positions with one entry per few KiB of log.

@@ -1,3 +1,4 @@
+internal import LogIntegrity
 internal import Model
 internal import ProducerState
 internal import Records

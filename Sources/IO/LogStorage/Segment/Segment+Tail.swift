@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogDirectories
 internal import Ports
 
 /// A segment's tail, together with the `TailWriter` that appends it to the segment file. When this object is

@@ -1,3 +1,4 @@
+internal import LogDirectories
 public import Model
 
 /// The kinds of segment file. The raw value is the suffix that follows the 20-digit base offset.

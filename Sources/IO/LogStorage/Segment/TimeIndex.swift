@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogDirectories
 internal import Model
 
 /// The `.timeindex` file. No record at or below an entry's offset has a timestamp greater than the entry's.

@@ -1,4 +1,5 @@
 internal import Bytes
+public import LogDirectories
 internal import Model
 public import Ports
 public import Records

@@ -1,3 +1,5 @@
+public import LogDirectories
+internal import LogIntegrity
 public import Model
 public import Ports
 public import Replication

@@ -1,6 +1,7 @@
 internal import BackupCore
 internal import Bytes
 internal import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import MirrorCore
 internal import Mirroring

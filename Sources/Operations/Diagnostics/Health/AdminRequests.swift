@@ -1,4 +1,5 @@
 package import ClientRuntime
+internal import Health
 package import Model
 internal import Platform
 

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Health
 internal import Model
 
 extension ClusterProbe {

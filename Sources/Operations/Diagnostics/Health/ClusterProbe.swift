@@ -1,4 +1,5 @@
 package import ClientRuntime
+internal import Health
 internal import Model
 internal import Platform
 

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Compression
 internal import Groups
+internal import LogDirectories
 internal import LogManager
 internal import LogStorage
 internal import Model

@@ -1,4 +1,6 @@
 internal import Bytes
+internal import LogDirectories
+internal import LogIntegrity
 internal import LogStorage
 internal import Model
 internal import Ports

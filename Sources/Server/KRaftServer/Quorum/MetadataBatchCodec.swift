@@ -1,5 +1,6 @@
 internal import Bytes
 internal import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 internal import Model

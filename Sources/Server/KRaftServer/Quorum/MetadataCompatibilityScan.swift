@@ -1,5 +1,6 @@
 internal import Bytes
 internal import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 internal import Model
@@ -48,9 +49,9 @@ package struct MetadataCompatibilityScan {
         var bootstrap = Self(findsTieredTopics: false)
         var current = Self(findsTieredTopics: findsTieredTopics)
         do throws(LogError) {
-            let files = LogStorage.SnapshotStore(in: logDirectory, on: fileSystem)
+            let files = LogDirectories.SnapshotStore(in: logDirectory, on: fileSystem)
             let snapshots = try files.list()
-            if let bytes = try LogStorage.SnapshotStore.readBootstrap(
+            if let bytes = try LogDirectories.SnapshotStore.readBootstrap(
                 in: logDirectory, on: fileSystem)
             {
                 bootstrap.scan(bytes)

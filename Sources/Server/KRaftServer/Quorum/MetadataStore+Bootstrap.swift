@@ -1,5 +1,6 @@
 internal import Bytes
 package import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 internal import Model
@@ -30,7 +31,7 @@ extension MetadataStore {
     private static func initialSnapshotRecords(
         in logDirectory: String, on fileSystem: any FileSystem
     ) throws(MetadataStoreError) -> [MetadataRecord]? {
-        let files = LogStorage.SnapshotStore(in: logDirectory, on: fileSystem)
+        let files = LogDirectories.SnapshotStore(in: logDirectory, on: fileSystem)
         let id = OffsetAndEpoch(offset: .zero, epoch: .zero)
         guard fileSystem.exists(files.path(id)) else { return nil }
         let records = try load(id, from: files).records
@@ -42,7 +43,7 @@ extension MetadataStore {
     ) throws(MetadataStoreError) -> [MetadataRecord]? {
         let found: SharedBytes?
         do throws(LogError) {
-            found = try LogStorage.SnapshotStore.readBootstrap(in: logDirectory, on: fileSystem)
+            found = try LogDirectories.SnapshotStore.readBootstrap(in: logDirectory, on: fileSystem)
         } catch {
             throw .log(error)
         }
@@ -52,7 +53,8 @@ extension MetadataStore {
             return try MetadataSnapshot(found, id: none, needsFooter: false).records
         } catch {
             throw .corrupt(
-                path: "\(logDirectory)/\(LogStorage.SnapshotStore.bootstrapName)", cause: "\(error)"
+                path: "\(logDirectory)/\(LogDirectories.SnapshotStore.bootstrapName)",
+                cause: "\(error)"
             )
         }
     }

@@ -1,4 +1,6 @@
 package import Configuration
+internal import LogDirectories
+internal import LogIntegrity
 internal import LogStorage
 package import Model
 package import Ports
@@ -17,7 +19,7 @@ extension MetadataStore {
             try MetadataStore(
                 directory: directory, segments: segments, fileSystem: fileSystem, now: now)
         }
-        let files = LogStorage.SnapshotStore(in: directory, on: fileSystem)
+        let files = LogDirectories.SnapshotStore(in: directory, on: fileSystem)
         segments.isOnlyCopy =
             try !isLogSuperseded(files, on: fileSystem) && configuration.isController
         let loss: MetadataStoreError
@@ -48,7 +50,7 @@ extension MetadataStore {
         of configuration: NodeConfiguration, on fileSystem: any FileSystem
     ) throws(MetadataStoreError) {
         let directory = configuration.metadataDirectory
-        let files = LogStorage.SnapshotStore(in: directory, on: fileSystem)
+        let files = LogDirectories.SnapshotStore(in: directory, on: fileSystem)
         let logStart: Offset
         let ids: [OffsetAndEpoch]
         let corruption: MidLogCorruption?
@@ -81,7 +83,7 @@ extension MetadataStore {
     /// replaces the whole log, so corruption in the log does not matter. For example, such a snapshot is written when
     /// an operator recovers a lost controller quorum.
     private static func isLogSuperseded(
-        _ files: LogStorage.SnapshotStore, on fileSystem: any FileSystem
+        _ files: LogDirectories.SnapshotStore, on fileSystem: any FileSystem
     ) throws(MetadataStoreError) -> Bool {
         do throws(LogError) {
             let head = try onDisk { () throws(FileError) in
@@ -184,7 +186,7 @@ extension MetadataStore {
 
     /// Returns the voters from the newest snapshot, or else from the static configuration, without reading the log.
     private static func voters(
-        _ configuration: NodeConfiguration, _ files: LogStorage.SnapshotStore
+        _ configuration: NodeConfiguration, _ files: LogDirectories.SnapshotStore
     ) throws(MetadataStoreError) -> [BrokerID] {
         let newest: OffsetAndEpoch?
         do throws(LogError) {

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Configuration
 internal import Health
+package import LogDirectories
 package import LogStorage
 internal import Model
 internal import Ports
@@ -38,7 +39,7 @@ package final class MetadataStore {
     package let logDirectory: String
     package let log: PartitionLog
     /// The snapshots and the `quorum-state` file. Safe to use from any thread.
-    let files: LogStorage.SnapshotStore
+    let files: LogDirectories.SnapshotStore
     /// The wall-clock time at which the store was opened.
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
@@ -65,7 +66,7 @@ package final class MetadataStore {
     ) throws(MetadataStoreError) {
         self.fileSystem = fileSystem
         self.logDirectory = logDirectory
-        files = LogStorage.SnapshotStore(in: logDirectory, on: fileSystem)
+        files = LogDirectories.SnapshotStore(in: logDirectory, on: fileSystem)
         dataLossMarker = DataLossMarker(in: logDirectory, on: fileSystem)
         openedAt = now
         let salvage = SalvagePolicy(
@@ -99,7 +100,7 @@ package final class MetadataStore {
     }
 
     static func storedElection(
-        in files: LogStorage.SnapshotStore
+        in files: LogDirectories.SnapshotStore
     ) throws(MetadataStoreError) -> ElectionState {
         let found: SharedBytes?
         do throws(LogError) {
@@ -148,7 +149,7 @@ extension MetadataStore {
     }
 
     static func load(
-        _ id: OffsetAndEpoch, from files: LogStorage.SnapshotStore
+        _ id: OffsetAndEpoch, from files: LogDirectories.SnapshotStore
     ) throws(MetadataStoreError) -> MetadataSnapshot {
         let bytes: SharedBytes
         do throws(LogError) {
@@ -183,7 +184,7 @@ extension MetadataStore {
 
     /// Reads a whole snapshot file. Throws if it is missing.
     static func contents(
-        of id: OffsetAndEpoch, in files: LogStorage.SnapshotStore
+        of id: OffsetAndEpoch, in files: LogDirectories.SnapshotStore
     ) throws(LogError) -> SharedBytes {
         let reader = try reader(of: id, in: files)
         defer { reader.file.close() }
@@ -192,7 +193,7 @@ extension MetadataStore {
 
     /// Opens a snapshot that is expected to exist. Throws if it is missing.
     static func reader(
-        of id: OffsetAndEpoch, in files: LogStorage.SnapshotStore
+        of id: OffsetAndEpoch, in files: LogDirectories.SnapshotStore
     ) throws(LogError) -> SnapshotReader {
         guard let reader = try files.open(id) else {
             throw .file(
@@ -205,7 +206,7 @@ extension MetadataStore {
 
     /// Writes a snapshot durably and returns its size. Blocks on disk I/O, so it must run on the flusher thread.
     static func write(
-        _ snapshot: MetadataSnapshot, to files: LogStorage.SnapshotStore
+        _ snapshot: MetadataSnapshot, to files: LogDirectories.SnapshotStore
     ) throws(LogError) -> Int64 {
         var writer = try files.create(snapshot.id)
         do throws(LogError) {
@@ -269,7 +270,7 @@ extension MetadataStore {
     /// Validates a downloaded snapshot and makes it durable under its final name, or deletes it if it is invalid.
     /// Blocks on disk I/O, so it must run on the flusher thread.
     static func install(
-        _ received: SnapshotWriter, from files: LogStorage.SnapshotStore
+        _ received: SnapshotWriter, from files: LogDirectories.SnapshotStore
     ) throws(MetadataStoreError) -> MetadataSnapshot {
         do throws(LogError) {
             let bytes = try received.contents()

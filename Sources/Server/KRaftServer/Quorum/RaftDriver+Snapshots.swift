@@ -1,5 +1,6 @@
 internal import Bytes
 internal import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 internal import Model
@@ -65,7 +66,7 @@ extension RaftDriver {
     /// Reads a snapshot's timestamp for retention. An unreadable one counts as expired, which is safe because a newer
     /// snapshot exists.
     private static func retentionEntry(
-        _ snapshot: RaftLogState.Snapshot, in files: LogStorage.SnapshotStore
+        _ snapshot: RaftLogState.Snapshot, in files: LogDirectories.SnapshotStore
     ) -> SnapshotRetention.Snapshot {
         var written: Timestamp?
         do throws(LogError) {

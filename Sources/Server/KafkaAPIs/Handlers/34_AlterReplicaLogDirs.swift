@@ -2,6 +2,7 @@ internal import Bytes
 internal import Configuration
 internal import Controller
 internal import Coordinators
+internal import LogDirectories
 internal import LogManager
 internal import LogStorage
 internal import Metadata

@@ -1,4 +1,5 @@
-package import LogStorage
+package import LogDirectories
+internal import LogStorage
 package import Model
 
 /// A collector of the offsets from all event loops, and of the directories in which a log failed to close.

@@ -1,4 +1,6 @@
-package import LogStorage
+package import LogDirectories
+package import LogIntegrity
+internal import LogStorage
 package import Model
 
 /// The log of a deleted topic that a log directory retains, so that the topic can be undeleted.

@@ -1,4 +1,6 @@
-package import LogStorage
+package import LogDirectories
+package import LogIntegrity
+internal import LogStorage
 package import Model
 package import Ports
 internal import ServerCore

@@ -1,4 +1,5 @@
 internal import Configuration
+package import LogDirectories
 package import LogStorage
 package import Model
 package import Ports

@@ -1,5 +1,6 @@
 package import Configuration
 internal import Health
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 package import Ports

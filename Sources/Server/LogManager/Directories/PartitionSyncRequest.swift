@@ -1,3 +1,4 @@
+package import LogDirectories
 package import LogStorage
 package import Ports
 

@@ -1,5 +1,6 @@
 package import Configuration
-package import LogStorage
+package import LogDirectories
+internal import LogStorage
 package import Model
 package import Ports
 package import ServerCore

@@ -1,3 +1,5 @@
+internal import Journaling
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Ports

@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Health
+internal import LogDirectories
 internal import LogStorage
 package import Model
 package import Ports

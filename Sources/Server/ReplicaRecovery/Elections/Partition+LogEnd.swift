@@ -1,4 +1,5 @@
 package import Controller
+internal import LogIntegrity
 internal import LogStorage
 internal import Metadata
 internal import Model

@@ -1,4 +1,5 @@
 internal import Health
+internal import LogIntegrity
 internal import LogStorage
 internal import Model
 internal import Ports

@@ -1,4 +1,6 @@
 internal import Configuration
+internal import LogDirectories
+internal import LogIntegrity
 internal import LogManager
 internal import LogStorage
 internal import Model

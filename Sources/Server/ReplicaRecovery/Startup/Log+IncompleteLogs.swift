@@ -1,3 +1,4 @@
+internal import LogIntegrity
 internal import LogStorage
 internal import Model
 internal import Telemetry

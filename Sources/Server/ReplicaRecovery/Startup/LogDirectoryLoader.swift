@@ -1,5 +1,7 @@
 internal import Configuration
 internal import Health
+internal import LogDirectories
+internal import LogIntegrity
 internal import LogManager
 internal import LogStorage
 internal import Model

@@ -1,3 +1,5 @@
+internal import LogDirectories
+internal import LogIntegrity
 package import LogManager
 internal import LogStorage
 package import Metadata

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import LogDirectories
 package import LogManager
 package import LogStorage
 internal import Model

@@ -1,4 +1,5 @@
 internal import Bytes
+package import LogDirectories
 package import LogManager
 package import LogStorage
 internal import Model

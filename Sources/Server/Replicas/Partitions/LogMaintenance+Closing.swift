@@ -1,3 +1,4 @@
+internal import LogDirectories
 package import LogManager
 package import LogStorage
 package import Model

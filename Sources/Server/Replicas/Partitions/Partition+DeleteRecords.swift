@@ -1,3 +1,4 @@
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 package import Model

@@ -1,7 +1,8 @@
 package import Bytes
 package import InternalRecords
+package import LogDirectories
 internal import LogManager
-package import LogStorage
+internal import LogStorage
 package import Model
 internal import Ports
 internal import Records

@@ -1,4 +1,6 @@
 internal import Health
+internal import LogDirectories
+internal import LogIntegrity
 package import LogManager
 package import LogStorage
 internal import Metadata

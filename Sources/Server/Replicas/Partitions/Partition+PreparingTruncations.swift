@@ -1,3 +1,4 @@
+internal import LogDirectories
 internal import LogManager
 internal import LogStorage
 internal import Model

@@ -1,5 +1,7 @@
 internal import Bytes
 internal import Configuration
+package import LogDirectories
+internal import LogIntegrity
 internal import LogManager
 package import LogStorage
 internal import Metadata

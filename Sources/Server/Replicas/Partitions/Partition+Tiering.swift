@@ -1,4 +1,6 @@
 internal import Bytes
+package import LogDirectories
+internal import LogIntegrity
 package import LogStorage
 internal import Metadata
 package import Model

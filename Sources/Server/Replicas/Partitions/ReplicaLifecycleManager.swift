@@ -1,4 +1,6 @@
 internal import Configuration
+internal import LogDirectories
+internal import LogIntegrity
 package import LogManager
 internal import LogStorage
 package import Metadata

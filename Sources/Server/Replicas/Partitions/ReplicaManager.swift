@@ -1,6 +1,7 @@
 package import InternalRecords
+package import LogDirectories
 package import LogManager
-package import LogStorage
+internal import LogStorage
 internal import Metadata
 package import Model
 package import Ports

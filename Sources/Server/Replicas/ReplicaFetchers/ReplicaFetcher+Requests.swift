@@ -1,4 +1,5 @@
 internal import Configuration
+internal import LogDirectories
 internal import LogManager
 internal import LogStorage
 internal import Metadata

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Health
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Ports

@@ -1,3 +1,4 @@
+public import LogDirectories
 public import LogStorage
 internal import Model
 public import Ports

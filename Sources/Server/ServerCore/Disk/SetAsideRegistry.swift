@@ -1,6 +1,7 @@
 public import Configuration
 internal import Health
-public import LogStorage
+public import LogDirectories
+internal import LogStorage
 public import Ports
 public import Model
 public import Replication

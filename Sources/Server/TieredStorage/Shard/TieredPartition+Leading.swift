@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import LogDirectories
 internal import LogManager
 internal import LogStorage
 internal import Model

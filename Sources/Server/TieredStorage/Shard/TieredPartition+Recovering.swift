@@ -1,4 +1,5 @@
 internal import Configuration
+internal import LogIntegrity
 internal import LogStorage
 internal import Metadata
 internal import Model

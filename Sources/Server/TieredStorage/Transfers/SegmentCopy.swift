@@ -1,7 +1,8 @@
 internal import Bytes
 internal import Configuration
+internal import LogIntegrity
 internal import LogManager
-public import LogStorage
+internal import LogStorage
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import InvariantChecking
 internal import Model
 internal import Ports
 internal import WireMessages

@@ -1,4 +1,5 @@
 internal import InternalRecords
+internal import InvariantChecking
 internal import Model
 internal import PrivateMessages
 internal import Wire

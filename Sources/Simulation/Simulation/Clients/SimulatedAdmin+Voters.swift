@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import InternalRecords
+internal import InvariantChecking
 internal import Model
 internal import WireMessages
 

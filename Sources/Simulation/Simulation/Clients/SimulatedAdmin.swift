@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import InternalRecords
+public import InvariantChecking
 public import Model
 internal import Ports
 internal import PrivateMessages

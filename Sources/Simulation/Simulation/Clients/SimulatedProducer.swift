@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ClientRuntime
+public import InvariantChecking
 internal import Model
 internal import Ports
 internal import SimulatedIO

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ClientRuntime
+public import InvariantChecking
 public import Model
 internal import Ports
 

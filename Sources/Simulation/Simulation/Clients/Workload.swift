@@ -1,4 +1,5 @@
 internal import ClientRuntime
+public import InvariantChecking
 public import Model
 internal import SimulatedIO
 

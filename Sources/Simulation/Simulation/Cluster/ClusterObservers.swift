@@ -1,4 +1,5 @@
 internal import Bytes
+internal import InvariantChecking
 internal import SimulatedIO
 
 /// Observes a network that several simulated clusters share. Each cluster has its own invariant checker. This class

@@ -1,3 +1,4 @@
+internal import InvariantChecking
 public import Model
 
 /// The topology and configuration of a simulated cluster.

@@ -1,4 +1,5 @@
 internal import Configuration
+public import InvariantChecking
 internal import Model
 public import SimulatedIO
 internal import TextFormats

@@ -2,6 +2,9 @@ internal import Broker
 internal import Configuration
 internal import Health
 internal import InternalRecords
+internal import InvariantChecking
+internal import LogDirectories
+internal import LogIntegrity
 internal import LogStorage
 public import Metadata
 internal import MirrorRuntime

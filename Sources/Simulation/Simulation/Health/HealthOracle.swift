@@ -1,5 +1,6 @@
 internal import Broker
 internal import Health
+internal import InvariantChecking
 internal import Model
 internal import SimulatedIO
 

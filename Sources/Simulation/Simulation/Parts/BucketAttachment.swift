@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ClientRuntime
+internal import InvariantChecking
 internal import Model
 internal import RemoteLogMetadata
 internal import SimulatedIO

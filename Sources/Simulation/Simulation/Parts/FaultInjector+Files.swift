@@ -1,4 +1,6 @@
 internal import Bytes
+internal import InvariantChecking
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import SimulatedIO

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import InvariantChecking
 internal import Model
 internal import SimulatedIO
 internal import Wire

@@ -1,5 +1,7 @@
 internal import Bytes
 internal import InternalRecords
+internal import InvariantChecking
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 internal import Model

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ClientRuntime
 internal import Compression
+internal import InvariantChecking
 internal import LogStorage
 internal import Metadata
 internal import Model

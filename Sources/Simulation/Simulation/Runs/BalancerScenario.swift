@@ -1,4 +1,5 @@
 internal import Balancing
+internal import InvariantChecking
 internal import Metadata
 internal import Model
 internal import SimulatedIO

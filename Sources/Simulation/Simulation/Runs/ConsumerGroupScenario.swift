@@ -1,4 +1,5 @@
 internal import ClientRuntime
+public import InvariantChecking
 internal import Model
 internal import SimulatedIO
 

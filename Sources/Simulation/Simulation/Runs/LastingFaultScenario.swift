@@ -1,3 +1,4 @@
+internal import InvariantChecking
 internal import Model
 internal import Ports
 internal import SimulatedIO

@@ -1,3 +1,4 @@
+public import InvariantChecking
 internal import Model
 internal import SimulatedIO
 

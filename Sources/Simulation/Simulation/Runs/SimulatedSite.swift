@@ -1,4 +1,5 @@
 package import InternalRecords
+internal import InvariantChecking
 package import Model
 internal import SimulatedIO
 

@@ -1,3 +1,5 @@
+internal import InvariantChecking
+
 /// A complete simulation of one seed, from cluster startup to final verification.
 protocol SimulationRun: AnyObject {
     var cluster: SimulatedCluster { get }

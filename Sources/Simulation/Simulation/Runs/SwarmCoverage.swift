@@ -1,3 +1,4 @@
+internal import LogIntegrity
 internal import LogStorage
 
 /// The combinations of a feature and a fault that randomized (swarm) simulations have exercised. A combination counts

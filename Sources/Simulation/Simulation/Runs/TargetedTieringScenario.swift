@@ -1,3 +1,4 @@
+internal import InvariantChecking
 internal import Metadata
 internal import Model
 internal import SimulatedIO

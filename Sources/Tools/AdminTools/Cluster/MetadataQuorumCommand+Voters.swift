@@ -1,6 +1,6 @@
 internal import ClientRuntime
 internal import Configuration
-internal import LogStorage
+internal import LogDirectories
 internal import Model
 internal import Networking
 internal import Platform

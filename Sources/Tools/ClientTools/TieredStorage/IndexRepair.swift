@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import Diagnostics
+internal import Health
 internal import Model
 internal import Platform
 internal import RemoteLogMetadata

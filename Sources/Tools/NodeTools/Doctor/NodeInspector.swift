@@ -2,6 +2,8 @@ internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import Diagnostics
+internal import Health
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Networking

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Diagnostics
 internal import HTTPClient
+internal import Health
 internal import Model
 internal import Platform
 internal import Ports

@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Diagnostics
+internal import Health
 internal import RemoteStorage
 internal import ToolKit
 

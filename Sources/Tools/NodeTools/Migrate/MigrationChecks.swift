@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Configuration
 internal import Diagnostics
+internal import Health
 internal import Metadata
 internal import Model
 internal import ToolKit

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Diagnostics
+internal import Health
 internal import Model
 internal import TextFormats
 internal import ToolKit

@@ -1,5 +1,7 @@
 internal import Configuration
 internal import Diagnostics
+internal import Health
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Networking

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import ClientSetup
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Records

@@ -1,6 +1,7 @@
 internal import AdminTools
 internal import ClientRuntime
 internal import Diagnostics
+internal import Health
 internal import Model
 internal import Platform
 internal import TextFormats

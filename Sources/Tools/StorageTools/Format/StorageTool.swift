@@ -1,5 +1,6 @@
 package import Configuration
 internal import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 internal import Model

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import LogDirectories
 internal import LogStorage
 internal import Model
 internal import Platform

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import InternalRecords
+internal import LogDirectories
 internal import LogStorage
 internal import Metadata
 internal import Model

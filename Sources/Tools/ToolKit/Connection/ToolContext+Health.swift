@@ -1,5 +1,6 @@
 package import ClientRuntime
 package import Diagnostics
+internal import Health
 package import Model
 internal import Platform
 

@@ -3,6 +3,7 @@ package import ClientRuntime
 internal import ClientSetup
 public import Configuration
 internal import Diagnostics
+internal import Health
 internal import IdentityProviders
 package import Model
 package import Observability

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 package import Diagnostics
+internal import Health
 internal import Model
 
 extension ClusterProbe.Outcome {

@@ -1,4 +1,5 @@
-package import Diagnostics
+internal import Diagnostics
+package import Health
 internal import TextFormats
 
 /// The findings of one `martlet doctor` run, with a summary of the examined resources.

@@ -1,4 +1,5 @@
 internal import Diagnostics
+internal import Health
 internal import Model
 
 /// The state machine that decides what the `HealthMonitor` prints, and when. It performs no I/O.

@@ -2,6 +2,7 @@ internal import ConnectAPI
 internal import ConnectCore
 internal import ConnectWorker
 internal import Diagnostics
+internal import Health
 internal import MartletConnect
 internal import Platform
 internal import Ports

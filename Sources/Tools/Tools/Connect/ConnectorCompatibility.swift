@@ -2,6 +2,7 @@ internal import ConnectAPI
 internal import ConnectPostgres
 internal import ConnectWorker
 internal import Diagnostics
+internal import Health
 internal import TextFormats
 internal import ToolKit
 

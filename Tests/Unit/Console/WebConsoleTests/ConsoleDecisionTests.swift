@@ -1,5 +1,6 @@
 import ClientRuntime
 import Diagnostics
+import Health
 import Model
 import Telemetry
 import TestSupport

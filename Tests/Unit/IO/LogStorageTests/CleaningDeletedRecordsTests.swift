@@ -1,4 +1,5 @@
 import Bytes
+import LogIntegrity
 import Model
 import Records
 import TestSupport

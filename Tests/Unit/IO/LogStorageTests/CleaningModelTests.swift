@@ -1,5 +1,6 @@
 import Bytes
 import Compression
+import LogDirectories
 import Model
 import Ports
 import ProducerState

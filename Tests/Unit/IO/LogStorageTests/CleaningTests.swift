@@ -1,6 +1,7 @@
 import Bytes
 import Compression
 import LogCompaction
+import LogDirectories
 import Model
 import ProducerState
 import Records

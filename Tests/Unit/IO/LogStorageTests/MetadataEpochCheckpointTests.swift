@@ -1,4 +1,5 @@
 import Bytes
+import LogDirectories
 import Model
 import Ports
 import Records

@@ -1,5 +1,6 @@
 import Bytes
 import Journaling
+import LogIntegrity
 import Model
 import Ports
 import Records

@@ -1,3 +1,5 @@
+import LogDirectories
+import LogIntegrity
 import Model
 import Records
 import TestSupport

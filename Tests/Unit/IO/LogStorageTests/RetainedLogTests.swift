@@ -1,4 +1,5 @@
 import Bytes
+import LogIntegrity
 import LogStorage
 import Model
 import Records

@@ -1,4 +1,6 @@
 import Bytes
+import LogDirectories
+import LogIntegrity
 import Model
 import ProducerState
 import Records

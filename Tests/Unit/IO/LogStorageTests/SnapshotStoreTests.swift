@@ -1,4 +1,5 @@
 import Bytes
+import LogDirectories
 import LogStorage
 import Model
 import Ports

@@ -1,3 +1,5 @@
+import LogDirectories
+import LogIntegrity
 import LogStorage
 import Model
 import Ports

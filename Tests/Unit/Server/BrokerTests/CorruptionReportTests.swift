@@ -1,4 +1,6 @@
 import Bytes
+import LogDirectories
+import LogIntegrity
 import LogStorage
 import Model
 import Replication

@@ -1,3 +1,4 @@
+import LogDirectories
 import LogStorage
 import Model
 import Ports

@@ -56,7 +56,8 @@ struct ExtensionFormatTests {
         let value = stride(from: 0, to: digits.count, by: 2).compactMap {
             UInt8(String(digits[$0...$0 + 1]), radix: 16)
         }
-        var (field, writer) = (ByteWriter(), ByteWriter())
+        var field = ByteWriter()
+        var writer = ByteWriter()
         field.unsignedVarint(tag)
         field.unsignedVarint(UInt32(value.count))
         field.bytes(value)

@@ -1,4 +1,6 @@
 import InternalRecords
+import LogDirectories
+import LogIntegrity
 import LogStorage
 import Model
 import Ports

@@ -1,3 +1,4 @@
+import LogIntegrity
 import LogStorage
 import Model
 import Ports

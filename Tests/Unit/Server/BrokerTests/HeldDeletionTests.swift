@@ -1,4 +1,5 @@
 import InternalRecords
+import LogDirectories
 import LogStorage
 import Metadata
 import Model

@@ -1,4 +1,7 @@
 import Bytes
+import Journaling
+import LogDirectories
+import LogIntegrity
 import LogStorage
 import Model
 import Ports

@@ -20,7 +20,8 @@ import WireMessages
     }
 
     private func encoded(_ logEnds: [ReplicaLogEnd]) throws -> SharedBytes {
-        var (request, writer) = (BrokerHeartbeatRequest(), ByteWriter())
+        var request = BrokerHeartbeatRequest()
+        var writer = ByteWriter()
         request.replicaLogEnds = logEnds
         try request.encode(to: &writer, version: 2)
         return writer.finish()

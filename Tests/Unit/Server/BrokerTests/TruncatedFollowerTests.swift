@@ -1,6 +1,7 @@
 @testable import LogManager
 @testable import Replicas
 @testable import RequestDispatch
+import LogDirectories
 import LogStorage
 import Model
 import Replication

@@ -1,4 +1,5 @@
 import ClientRuntime
+import InvariantChecking
 import Metadata
 import Model
 import Ports

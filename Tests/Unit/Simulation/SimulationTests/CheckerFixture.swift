@@ -1,6 +1,7 @@
 import Broker
 import Bytes
 import InternalRecords
+import InvariantChecking
 import Metadata
 import Model
 import Ports

@@ -1,4 +1,5 @@
 import Bytes
+import InvariantChecking
 import Metadata
 import Model
 import Records

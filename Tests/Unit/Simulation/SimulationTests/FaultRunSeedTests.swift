@@ -1,3 +1,4 @@
+import InvariantChecking
 import SimulatedIO
 import Simulation
 import Testing

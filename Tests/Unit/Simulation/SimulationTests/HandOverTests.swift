@@ -1,4 +1,5 @@
 import InvariantChecking
+import LogDirectories
 import LogStorage
 import Model
 import SimulatedIO

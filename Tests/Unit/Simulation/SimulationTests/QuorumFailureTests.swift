@@ -1,4 +1,5 @@
 import Bytes
+import InvariantChecking
 import Model
 import SimulatedIO
 import Simulation

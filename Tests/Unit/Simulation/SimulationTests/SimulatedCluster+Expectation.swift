@@ -1,3 +1,4 @@
+import InvariantChecking
 import Simulation
 import Testing
 

@@ -1,3 +1,4 @@
+import InvariantChecking
 import Metadata
 import Model
 import SimulatedIO

@@ -1,3 +1,4 @@
+import InvariantChecking
 import Model
 import SimulatedIO
 import Testing

@@ -1,3 +1,4 @@
+import InvariantChecking
 import Testing
 
 @testable import Simulation

@@ -1,4 +1,5 @@
 import Configuration
+import Health
 import Model
 import TestSupport
 import Testing

@@ -1,3 +1,4 @@
+import Health
 import Model
 import TestSupport
 import Testing

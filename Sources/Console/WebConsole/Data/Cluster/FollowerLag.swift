@@ -1,6 +1,7 @@
 internal import Diagnostics
 internal import ClientCore
 internal import ClientRuntime
+internal import Health
 internal import Model
 internal import Wire
 internal import WireMessages

@@ -1,6 +1,7 @@
 internal import Diagnostics
 internal import Bytes
 internal import ClientRuntime
+internal import Health
 internal import Model
 internal import Records
 internal import Wire

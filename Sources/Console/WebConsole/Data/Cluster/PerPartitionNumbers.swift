@@ -1,5 +1,6 @@
 internal import Diagnostics
 internal import ClientRuntime
+internal import Health
 internal import Model
 internal import Wire
 internal import WireMessages

@@ -1,4 +1,5 @@
 internal import Diagnostics
+internal import Health
 internal import InternalRecords
 internal import Model
 internal import Telemetry

@@ -1,6 +1,7 @@
 internal import Diagnostics
 internal import Bytes
 internal import ClientRuntime
+internal import Health
 internal import InternalRecords
 internal import Model
 internal import Wire

@@ -2,6 +2,7 @@ internal import BackupCore
 internal import BackupRuntime
 internal import Bytes
 internal import ClientRuntime
+internal import InvariantChecking
 internal import LogStorage
 internal import Model
 internal import Ports

@@ -1,6 +1,7 @@
 internal import BackupCore
 internal import Bytes
 internal import InternalRecords
+internal import InvariantChecking
 internal import Model
 internal import Records
 
