@@ -25,7 +25,7 @@ from service_session import ServiceSession
 from service_target import ServiceClient, ServiceTarget
 from session import GROUP_KEY, SHARE_KEY, TRANSACTION_KEY, Abandoned, Session
 from support.clients import schemas
-from support.clients.raw_client import API_NAMES
+from support.clients.raw_client import API_NAMES, AS_MARTLET
 from target import HANG_SECONDS, Finding, Target
 
 CONVERSATIONS = (
@@ -123,7 +123,10 @@ class Round:
     def discover(self):
         """Reads the advertised API versions of both listeners. Versions without a schema are no longer served."""
         for is_controller in False, True:
-            listed = self.client.send(Route(1, is_controller, "admin"), "ApiVersions", 0, {}, HANG_SECONDS)
+            route = Route(1, is_controller, "admin")
+            listed = self.client.send(route, "ApiVersions", 3, AS_MARTLET, HANG_SECONDS)
+            # The node treats a connection with Martlet's software name differently, so the conversations use another.
+            self.client.disconnect(route)
             for entry in listed["ApiKeys"]:
                 api = API_NAMES[entry["ApiKey"]]
                 first = max(entry["MinVersion"], schemas.request(api)["versions"][0])

@@ -136,6 +136,9 @@ class Mutator:
                 break
         if is_flexible(message, version) and self.rng.random() < 0.02:
             value["_unknown"] = [(self.rng.choice([100, 2**31 - 1, 2**32 - 1]), self.bytes(b""))]
+        if is_flexible(message, version) and self.rng.random() < 0.05:
+            for field in message["fields"].extensions:
+                value[field["name"]] = codec.random_extension(field, self.rng)
 
     def amplify(self, message, slots, version):
         """Combines a long first string with a long innermost array. The server may copy the string for each entry."""

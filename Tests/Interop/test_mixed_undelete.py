@@ -8,7 +8,9 @@ class MixedUndeletion(InteropTest):
         self.assertIn("only if the controller runs Martlet", self.undelete(broker=MARTLET, controller=KAFKA))
 
     def test_undeletion_is_rejected_if_a_broker_runs_kafka(self):
-        self.assertIn("broker 1 runs Apache Kafka", self.undelete(broker=KAFKA, controller=MARTLET))
+        output = self.undelete(broker=KAFKA, controller=MARTLET)
+        self.assertIn("does not support ListDeletedTopics", output)
+        self.assertIn("runs Apache Kafka", output)
 
     def undelete(self, broker, controller):
         """Deletes a topic, and returns the output of the failed undeletion."""

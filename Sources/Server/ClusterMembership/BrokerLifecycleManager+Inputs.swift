@@ -46,7 +46,7 @@ extension BrokerLifecycleManager {
             self.directories = directories
         }
 
-        /// Returns the BrokerRegistration request, without the tagged fields.
+        /// Returns the BrokerRegistration request, without the extension field.
         func makeRequest() -> BrokerRegistrationRequest {
             var request = BrokerRegistrationRequest(
                 brokerID: brokerID.rawValue, clusterID: clusterID,

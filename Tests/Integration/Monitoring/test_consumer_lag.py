@@ -2,14 +2,13 @@
 
 import collections
 import os
-import struct
 import time
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from support.clients.raw_client import RawClient, commit_fields, frame
-from support.cluster import Cluster, decode_binary, run
+from support.cluster import Cluster, run
 from support.monitoring.consumer_lag import DROPPED, LAG, SECONDS, LagTestCase
 from support.monitoring.metrics_page import TIMEOUT, select
 
@@ -105,18 +104,21 @@ class Lag(LagTestCase):
         self.cluster.create_topic("probed", 1)
         self.produce("probed", 0, [0])
 
-        def look_up(field):
-            """Sends ListOffsets v6 with the tagged field 0x4d54, and returns the undecoded response."""
-            partition = {"PartitionIndex": 0, "Timestamp": -1, "_unknown": [(0x4D54, field)]}
-            topics = [{"Name": "probed", "Partitions": [partition]}]
-            return client.exchange(frame("ListOffsets", 6, ReplicaId=-1, Topics=topics))
+        def request(**field):
+            partition = {"PartitionIndex": 0, "Timestamp": -1, **field}
+            return dict(ReplicaId=-1, Topics=[{"Name": "probed", "Partitions": [partition]}])
+
+        def look_up(offsets):
+            response = client.call("ListOffsets", 6, **request(FirstRecordOffsets=offsets))
+            return response["Topics"][0]["Partitions"][0]["FirstRecordTimestamps"]
 
         with RawClient(self.cluster.port(self.cluster.leader("probed", 0)), timeout=TIMEOUT) as client:
-            response = look_up(struct.pack(">qqq", -(2**63), 0, 2**63 - 1) + b"odd")
-            below, first, beyond = decode_binary(">qqq", response[-26:-2])
+            below, first, beyond = look_up([-(2**63), 0, 2**63 - 1])
             self.assertEqual((below, beyond), (first, -2))
             self.assertAlmostEqual(first / 1000, time.time(), delta=TIMEOUT)
-            self.assertEqual(len(look_up(bytes(2**21))) // 1000, 20_000 * 8 // 1000)
+            self.assertEqual(len(look_up([0] * 2**18)), 20_000)
+            # A list that ends inside an offset makes the request malformed.
+            self.assertIsNone(client.exchange(frame("ListOffsets", 6, **request(_unknown=[(0x4D54, bytes(11))]))))
 
     def test_each_series_of_kafka_exporter_comes_from_one_broker(self):
         self.cluster.create_topic("single", 3)

@@ -7,7 +7,7 @@ entries, empty arrays and nulls. The raw bytes of each response are searched for
 import random
 import unittest
 
-from support.clients.raw_client import API_NAMES, MESSAGES, RawClient, batch, codec, frame, record, until
+from support.clients.raw_client import API_NAMES, AS_MARTLET, MESSAGES, RawClient, batch, codec, frame, record, until
 from support.cluster import Cluster
 
 # A new API must be added to one of these three lists after its authorization has been reviewed.
@@ -17,7 +17,8 @@ LISTING = """Metadata DescribeTopicPartitions OffsetFetch ListGroups ConsumerGro
     ListConfigResources DescribeClientQuotas DescribeUserScramCredentials Fetch""".split()
 READING = """ListOffsets OffsetForLeaderEpoch DescribeGroups DescribeConfigs DescribeProducers DescribeCluster
     DescribeQuorum DescribeDelegationToken ListPartitionReassignments ApiVersions ReadShareGroupState
-    ReadShareGroupStateSummary FetchSnapshot""".split()
+    ReadShareGroupStateSummary FetchSnapshot DescribeControllerHealth DescribeRemoteLogs DescribeRemoteSizes
+    ListDeletedTopics DescribeClusterMirrors DescribeMirrorProgress DescribeNodeHealth""".split()
 CHANGING = """StreamsGroupHeartbeat ConsumerGroupHeartbeat ShareGroupHeartbeat ShareFetch ShareAcknowledge Produce
     FindCoordinator OffsetCommit JoinGroup Heartbeat LeaveGroup SyncGroup SaslHandshake SaslAuthenticate CreateTopics
     DeleteTopics DeleteRecords AddPartitionsToTxn AddOffsetsToTxn TxnOffsetCommit EndTxn InitProducerId
@@ -28,7 +29,8 @@ CHANGING = """StreamsGroupHeartbeat ConsumerGroupHeartbeat ShareGroupHeartbeat S
     StreamsGroupTopologyDescriptionUpdate
     AlterShareGroupOffsets DeleteShareGroupOffsets DeleteGroups Vote BeginQuorumEpoch EndQuorumEpoch AlterPartition
     Envelope BrokerRegistration BrokerHeartbeat AllocateProducerIds ControllerRegistration
-    UnregisterController AssignReplicasToDirs""".split()
+    UnregisterController AssignReplicasToDirs AttachTopic UndeleteTopic PurgeDeletedTopic ReportDeletedTopics
+    AlterClusterMirror CommitMirrorChange""".split()
 
 TOPICS = ["hidden.topic.a", "hidden.topic.b"]
 GROUPS = ["team-offsets", "team-consumer", "team-pattern", "team-share", "team-streams"]
@@ -287,7 +289,7 @@ class ResourceVisibility(unittest.TestCase):
                 max(api["MinVersion"], MESSAGES[API_NAMES[api["ApiKey"]] + "Request"]["versions"][0]),
                 api["MaxVersion"] + 1,
             )
-            for api in self.connect(port, user).call("ApiVersions", 0)["ApiKeys"]
+            for api in self.connect(port, user).call("ApiVersions", 3, **AS_MARTLET)["ApiKeys"]
         }
 
     def exchanges(self, port, user, apis, variants=VARIANTS):

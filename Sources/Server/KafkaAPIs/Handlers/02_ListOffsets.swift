@@ -18,7 +18,7 @@ internal import WireMessages
 /// - v9: can look up the latest tiered offset (KIP-1005).
 /// - v11: can look up the earliest offset that is pending upload (KIP-1023).
 ///
-/// From v6, a partition's tagged field can request the timestamps at given offsets (`FirstRecordLookup`).
+/// From v6, a partition's extension field can request the timestamps at given offsets (`FirstRecordLookup`).
 enum ListOffsetsHandler {
     private typealias PartitionLookup = OffsetLookup.PartitionLookup
     private typealias PartitionLookupResult = OffsetLookup.PartitionLookupResult
@@ -70,7 +70,7 @@ enum ListOffsetsHandler {
         }
     }
 
-    /// Returns the timestamp lookups in the request's tagged fields, each with the position of its partition in the
+    /// Returns the timestamp lookups in the extension fields, each with the position of its partition in the
     /// request. Only a successful lookup of the latest offset can have one.
     private static func firstRecordQueries(
         _ request: ListOffsetsRequest, _ keys: [PartitionKey?], _ results: [PartitionLookupResult]

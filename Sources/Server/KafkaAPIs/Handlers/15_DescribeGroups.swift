@@ -8,7 +8,7 @@ internal import ServerCore
 internal import WireMessages
 
 /// The handler for DescribeGroups (v0 to v6), which describes classic groups. A client can request the rebalance
-/// history with a Martlet-specific tagged field.
+/// history with an extension field.
 ///
 /// - v3: can return authorized operations (KIP-430).
 /// - v4: returns group instance IDs (KIP-345).

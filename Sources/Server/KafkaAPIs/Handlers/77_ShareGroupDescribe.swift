@@ -9,7 +9,7 @@ internal import ServerCore
 internal import WireMessages
 
 /// The handler for ShareGroupDescribe (v1), which describes share groups and their members (KIP-932). A client can
-/// request the rebalance history with a Martlet-specific tagged field.
+/// request the rebalance history with an extension field.
 enum ShareGroupDescribeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ShareGroupDescribeRequest = try scope.request()

@@ -9,7 +9,7 @@ internal import ServerCore
 internal import WireMessages
 
 /// The handler for StreamsGroupDescribe (v0 and v1), which returns the topologies and members of streams groups
-/// (KIP-1071). A client can request the rebalance history with a Martlet-specific tagged field.
+/// (KIP-1071). A client can request the rebalance history with an extension field.
 ///
 /// - v1: adds the assignor's name (KIP-1357) and the topology description (KIP-1331).
 enum StreamsGroupDescribeHandler {

@@ -22,6 +22,9 @@ MESSAGES = codec.load()
 API_NAMES = {
     message["key"]: name.removesuffix("Request") for name, message in MESSAGES.items() if message["kind"] == "request"
 }
+PRIVATE_APIS = {name for key, name in API_NAMES.items() if key >= 20_000}
+# The fields of an ApiVersions v3 request whose response also lists the private APIs.
+AS_MARTLET = dict(ClientSoftwareName="martlet", ClientSoftwareVersion="1")
 CLIENT_ID, CORRELATION_ID = "raw", 7
 
 

@@ -5,7 +5,7 @@ import dataclasses
 from typing import NamedTuple
 
 from support.clients import schemas
-from support.clients.raw_client import API_NAMES, codec
+from support.clients.raw_client import API_NAMES, PRIVATE_APIS, codec
 from support.differential import batches
 from support.differential.bindings import UNKNOWN_PRODUCER_ID
 from support.differential.history import (
@@ -47,7 +47,7 @@ def versions(api):
     return KAFKA_VERSIONS.get(api, range(low, high + 1))
 
 
-CLIENT_APIS = sorted(api for api in API_NAMES.values() if api not in NODE_APIS and versions(api))
+CLIENT_APIS = sorted(api for api in API_NAMES.values() if api not in NODE_APIS | PRIVATE_APIS and versions(api))
 
 
 class Pool(NamedTuple):
