@@ -117,7 +117,7 @@ enum ModuleLayers {
         "BackupRuntime": ModuleSet(modules: ["ProducerState"]),
         "MirrorRuntime": ModuleSet(
             layers: [.stateMachines, .client, .backup],
-            modules: ["LogStorage", "Mirroring", "Replicas", "ServerCore"]),
+            modules: ["LogDirectories", "LogStorage", "Mirroring", "Replicas", "ServerCore"]),
         "IdentityProviders": ModuleSet(modules: ["Cryptography"]),
         "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(

@@ -10,7 +10,9 @@ struct PrivateProtocolTests {
     /// Returns true if a line of code handles an undecoded tagged field, or has an extension tag or an API key as a
     /// literal.
     private static func bypassesSchemas(_ code: some StringProtocol) -> Bool {
-        let words = code.split { !$0.isLetter && !$0.isNumber && $0 != "_" }.map { String($0) }
+        let words = code.split { !$0.isLetter && !$0.isNumber && !"_$".contains($0) }.map {
+            String($0)
+        }
         let banned: Set<String> = [
             "unknownTaggedFields", "RawTaggedField", "TaggedSection", "taggedFields",
             "extensionValue",
@@ -37,7 +39,8 @@ struct PrivateProtocolTests {
     @Test(arguments: [
         ("let tag: UInt32 = 0x4d0f", true), ("request.unknownTaggedFields = []", true),
         ("ApiKey(rawValue: 20_000)", true), ("ApiKey(rawValue: entry.key)", false),
-        ("let byte = 0x4d", false), ("request.slowDisk = nil", false),
+        ("ApiKey(rawValue: $0.key)", false), ("let byte = 0x4d", false),
+        ("request.slowDisk = nil", false),
     ])
     func `the check recognizes literals and undecoded fields`(code: String, isReported: Bool) {
         #expect(Self.bypassesSchemas(code) == isReported)

@@ -21,8 +21,8 @@ public enum JavaOptions {
     /// Returns the node's properties, with missing JAAS configurations filled in from the file that
     /// `-Djava.security.auth.login.config` specifies.
     ///
-    /// - Throws: `ConfigError` if the file cannot be read or parsed. As in Kafka, the file may be missing if no listener
-    ///   needs it.
+    /// - Throws: `ConfigError` if the file cannot be read or parsed. As in Kafka, the file may be missing if no
+    ///   listener needs it.
     public static func applyJAASFile(_ properties: Properties) throws(ConfigError) -> Properties {
         if let value = property(loginFile), !LinuxFileSystem().exists(path(in: value)),
             !needsJAASFile(properties)

@@ -249,7 +249,8 @@ extension GroupCoordinatorShard {
         context.report(group.id, done)
     }
 
-    /// Applies a new metadata image. A group whose subscribed topics have changed gets a new epoch at its next heartbeat.
+    /// Applies a new metadata image. A group whose subscribed topics have changed gets a new epoch at its next
+    /// heartbeat.
     ///
     /// - Parameter topics: The names of the changed topics, or nil if any topic may have changed.
     public mutating func metadataChanged(

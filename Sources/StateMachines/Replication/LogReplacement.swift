@@ -51,8 +51,8 @@ public struct LogReplacement: Equatable, Sendable {
     /// True if the leader section takes the intact records from the current log, and only the damaged records from
     /// other replicas. Replicas that are damaged at different offsets can then rebuild each other.
     ///
-    /// The value must be false for a compacted log. Each replica compacts by itself, so a mixture of two logs could have
-    /// a value without its tombstone, or an aborted record without its marker.
+    /// The value must be false for a compacted log. Each replica compacts by itself, so a mixture of two logs could
+    /// have a value without its tombstone, or an aborted record without its marker.
     public let keepsIntactRecords: Bool
     public private(set) var leaderSectionEnd = Offset.zero
     private var phase = Phase.comparing

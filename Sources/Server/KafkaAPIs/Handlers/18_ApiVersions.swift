@@ -11,7 +11,8 @@ internal import WireMessages
 /// The handler for ApiVersions (v0 to v5), which returns the supported version range of each API (KIP-35).
 ///
 /// A request in an unsupported version receives a v0 response with UNSUPPORTED_VERSION and the supported range of
-/// ApiVersions, so that the client can retry. Only Martlet's own nodes and clients receive the keys of the private APIs.
+/// ApiVersions, so that the client can retry. Only Martlet's own nodes and clients receive the keys of the private
+/// APIs.
 ///
 /// - v3: adds the client's software name and version (KIP-511), and returns feature levels (KIP-584).
 /// - v4: includes features whose minimum level is 0.

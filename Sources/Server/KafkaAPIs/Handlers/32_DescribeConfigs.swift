@@ -90,19 +90,22 @@ enum DescribeConfigsHandler {
     ) -> DescribeConfigsResponse.DescribeConfigsResult {
         var result = DescribeConfigsResponse.DescribeConfigsResult(
             resourceType: resource.resourceType, resourceName: resource.resourceName)
+        func failure(_ error: ErrorCode, _ message: String?)
+            -> DescribeConfigsResponse.DescribeConfigsResult
+        {
+            result.errorCode = error
+            result.errorMessage = message
+            return result
+        }
         let entries: () -> [DescribedConfigEntry]
         let kind = ConfigResourceKind(rawValue: resource.resourceType)
         switch kind {
         case .topic:
             guard TopicNameValidator.validationError(in: resource.resourceName) == nil else {
-                result.errorCode = .invalidTopicException
-                result.errorMessage = "The topic name is invalid."
-                return result
+                return failure(.invalidTopicException, "The topic name is invalid.")
             }
             guard let id = view.image.topicID(named: resource.resourceName) else {
-                result.errorCode = .unknownTopicOrPartition
-                result.errorMessage = nil
-                return result
+                return failure(.unknownTopicOrPartition, nil)
             }
             if request.includeMirrorState {
                 result.encodedMirrorState = mirrorState(of: id, view.image)
@@ -118,30 +121,24 @@ enum DescribeConfigsHandler {
             }
             return result
         case .broker, .brokerLogger:
-            result.errorCode = .invalidRequest
-            result.errorMessage =
+            return failure(
+                .invalidRequest,
                 "Broker \(view.nodeID.rawValue) cannot describe the configs of broker "
-                + "\(resource.resourceName.text). Send the request to that broker."
-            return result
+                    + "\(resource.resourceName.text). Send the request to that broker.")
         case .group where resource.resourceName.isEmpty:
-            result.errorCode = .invalidRequest
-            result.errorMessage = "Group name must not be empty"
-            return result
+            return failure(.invalidRequest, "Group name must not be empty")
         case .group:
             entries = { view.settings.groupEntries(view.overrides(.group, resource.resourceName)) }
         case .clientMetrics where resource.resourceName.isEmpty:
-            result.errorCode = .invalidRequest
-            result.errorMessage = "Client metrics subscription name must not be empty"
-            return result
+            return failure(.invalidRequest, "Client metrics subscription name must not be empty")
         case .clientMetrics:
             entries = {
                 DescribedConfigEntry.clientMetrics(
                     view.overrides(.clientMetrics, resource.resourceName))
             }
         default:
-            result.errorCode = .invalidRequest
-            result.errorMessage = "Resource type \(resource.resourceType) is not supported."
-            return result
+            return failure(
+                .invalidRequest, "Resource type \(resource.resourceType) is not supported.")
         }
         result.configs = cache.configs(of: resource, in: view.image) {
             entries()

@@ -147,7 +147,8 @@ final class DamageMonitor {
     }
 
     /// Starts a leadership transfer after each change of the ISR, and otherwise with an exponential backoff. Each
-    /// handover delays the next one, so that replicas which cannot rebuild their logs do not keep exchanging their roles.
+    /// handover delays the next one, so that replicas which cannot rebuild their logs do not keep exchanging their
+    /// roles.
     private func handOver(_ partition: Partition, _ watch: Watch) {
         let now = context.loop.now
         func backoff(_ count: Int) -> Duration {

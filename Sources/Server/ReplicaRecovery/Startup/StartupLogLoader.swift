@@ -38,8 +38,7 @@ package final class StartupLogLoader: Sendable {
         var duplicateLogs: Set<TopicPartition> = []
         /// The logs of each directory that have the `-delete` suffix and are not retained for an undeletion.
         var discarded: [DirectoryID: [String]] = [:]
-        /// The number of log directories that are still in the current phase of log loading. The next phase starts when
-        /// this number reaches 0.
+        /// The number of log directories that have not finished the current step.
         var pendingDirectoryCount: Int
         var errorMessage: String?
         /// True if synced data is missing from a log.
@@ -442,8 +441,7 @@ package final class StartupLogLoader: Sendable {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in
                 do throws(LogError) {
-                    // Pass no `salvage` policy, so recovery saves no copy of any corrupt data. A future log is only a
-                    // copy of the current log. If the future log is corrupt, the broker copies the current log again.
+                    // Nothing is set aside, because the broker copies the current log again if this log is corrupt.
                     let opened = try PartitionLog.open(
                         name, topicID: nil, in: path,
                         newID: LogIdentity(UUID.random { node.world.entropy.next() }),
@@ -463,9 +461,8 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Removes a future log that has no topic ID. Such a log results from a power loss before the log's first sync. The
-    /// future log stays if the partition has no current log, because the future log may then be the only copy of the
-    /// records.
+    /// Removes a future log that has no topic ID after a power loss before its first sync. The future log stays if the
+    /// partition has no current log, because it may then be the only copy of the records.
     private func removeUnusableFuture(of name: TopicPartition, at path: String) {
         let logs = state.withLock { $0.contents }.values.lazy.flatMap(\.logs)
         guard logs.contains(where: { $0.partition == name }) else {

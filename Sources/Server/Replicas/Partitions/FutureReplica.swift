@@ -215,8 +215,8 @@ package final class FutureReplica {
 
     // MARK: Fetching from other replicas
 
-    /// Appends another replica's batches to the future log, and schedules the next step of the copy. Ignores the batches
-    /// that begin at or after `end`.
+    /// Appends another replica's batches to the future log, and schedules the next step of the copy. Ignores the
+    /// batches that begin at or after `end`.
     ///
     /// - Returns: The offset that the copy has reached, which is at most `end`. The result is nil if the copy has made
     ///   no progress.
@@ -386,8 +386,8 @@ package final class FutureReplica {
             }
             // Take the future log's directory offline, unless both of these conditions hold:
             // - The error is a resource shortage, such as too many open files.
-            // - The future log belongs to a rebuild. Such a future log usually shares its log directory with the current
-            //   log, so the current log would go offline too.
+            // - The future log belongs to a rebuild. Such a future log usually shares its log directory with the
+            //   current log, so the current log would go offline too.
             if !isRebuild || !error.isResourceShortage {
                 // Take the directory offline before calling `reportFailure`, so that the future log is not deleted. The
                 // error may have interrupted the swap of the current log and the future log. In that case, the future

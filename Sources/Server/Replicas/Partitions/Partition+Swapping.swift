@@ -161,8 +161,8 @@ extension Partition {
 
     /// Indicates whether committed records might be lost when this follower rebuilds its log.
     ///
-    /// The replacement of a damaged log loses nothing if the new log has a record at every offset. Otherwise, the result
-    /// is `.noLoss` only if both of these conditions hold:
+    /// The replacement of a damaged log loses nothing if the new log has a record at every offset. Otherwise, the
+    /// result is `.noLoss` only if both of these conditions hold:
     ///
     /// - The log is replaced only because the follower may have missed tombstones or transaction markers that
     ///   compaction has removed.

@@ -124,8 +124,8 @@ package struct DeclaredResources: Sendable {
     /// Waits until the cluster matches the resource files. The wait is needed because brokers learn of a change only
     /// after the controller has accepted it.
     ///
-    /// - Throws: `failed` if the cluster still differs from the files or cannot be read. If the plan has locked out this
-    ///   client, the operator has consented to that, so an unreadable cluster causes only a warning.
+    /// - Throws: `failed` if the cluster still differs from the files or cannot be read. If the plan has locked out
+    ///   this client, the operator has consented to that, so an unreadable cluster causes only a warning.
     private func verify(_ plan: ResourcePlan, with admin: Admin, _ options: Options)
         async throws(ToolFailure)
     {

@@ -29,7 +29,8 @@ struct ContainerHost {
             makeSecret: { UUID.random { entropy.next() }.description })
     }
 
-    /// Parses `/proc/self/mountinfo`. Docker, Podman and containerd name an anonymous volume with 64 hexadecimal digits.
+    /// Parses `/proc/self/mountinfo`. Docker, Podman and containerd name an anonymous volume with 64 hexadecimal
+    /// digits.
     static func mounts(in mountInfo: String) -> [(path: String, isAnonymous: Bool)] {
         mountInfo.split(separator: "\n").compactMap { line in
             let fields = line.split(separator: " ")
@@ -39,8 +40,8 @@ struct ContainerHost {
         }
     }
 
-    /// Returns the default for `log.dirs`. Each Kafka image has its own data directory; this is the one at which a volume is
-    /// mounted.
+    /// Returns the default for `log.dirs`. Each Kafka image has its own data directory; this is the one at which a
+    /// volume is mounted.
     ///
     /// The choice depends on the mounts rather than on the variable names, because compose files often mix the
     /// variables of several images.

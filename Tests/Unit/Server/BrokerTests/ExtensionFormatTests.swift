@@ -21,8 +21,8 @@ import WireMessages
 @testable import RequestPipeline
 @testable import ServerCore
 
-/// The tags and the bytes of the extension fields that Martlet adds to Kafka's requests, responses and internal records.
-/// Nodes of different versions exchange these fields during an upgrade, so an expected value must never change
+/// The tags and the bytes of the extension fields that Martlet adds to Kafka's requests, responses and internal
+/// records. Nodes of different versions exchange these fields during an upgrade, so an expected value must never change
 /// (docs/design/formats.md).
 @Suite("Frozen wire extensions")
 struct ExtensionFormatTests {
