@@ -159,7 +159,7 @@ class OnACluster(unittest.TestCase):
 
     def test_configs_tool_accepts_a_misspelled_broker_setting_with_a_warning(self):
         alter = "configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--broker-defaults"
-        for change in ("--add-config", "log.retenion.ms=1,num.io.threads=8"), ("--delete-config", "log.retenion.ms"):
+        for change in ("--add-config", "log.retenion.ms=1"), ("--delete-config", "log.retenion.ms"):
             done = run(*alter, *change)
             self.assertEqual(done.stdout, "Completed updating default config for brokers in the cluster.\n")
             self.assertEqual(
@@ -167,6 +167,7 @@ class OnACluster(unittest.TestCase):
                 "warning: log.retenion.ms is not a known broker setting, so Martlet ignores "
                 "it (did you mean log.retention.ms?).\n",
             )
+        self.assertIn("num.io.threads has no effect", run(*alter, "--add-config", "num.io.threads=8").stderr)
         self.assertEqual(run(*alter, "--delete-config", "num.io.threads").stderr, "")
 
     def test_connection_creation_rate_quota_limits_connections_per_ip(self):
