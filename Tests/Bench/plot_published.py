@@ -1,18 +1,11 @@
 """Draws the plots of docs/performance.md from the measurements in published.tsv, and writes them to docs/images.
 
-With the path of a results.json of `make bench ONLY=openmessaging`, the script first replaces the measurements in
-published_latency.tsv, from which it draws the latency curves.
-
 The bar charts have a transparent background and use only mid-tone colours, so they suit light and dark themes.
 """
 
-import argparse
 import csv
-import json
 import os
 from html import escape
-
-from plot import Panel, draw
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 IMAGES = os.path.join(HERE, "..", "..", "docs", "images")
@@ -27,15 +20,6 @@ SERIES_COLOURS = ("#2f81d6", "#c9782a")
 WIDTH, LEFT, RIGHT, TOP = 720, 230, 50, 62
 BAR_HEIGHT, BAR_PITCH, ROW_GAP = 13, 15, 10
 LEGEND_PITCH = 110
-
-LATENCIES = os.path.join(HERE, "published_latency.tsv")
-LATENCY_TITLES = {
-    "ack p50": "Time to an acknowledgement in ms, median",
-    "ack p99": "Time to an acknowledgement in ms, p99",
-    "e2e p99": "End-to-end latency in ms, p99",
-}
-# A system that achieves a smaller fraction of the scheduled rate has a growing queue, and thus no steady latency.
-SUSTAINED_MIN = 0.9
 
 
 def read_plots():
@@ -78,42 +62,7 @@ def bar_chart(title, rows):
     return "\n".join([header, f"<title>{escape(title)}</title>", *elements, "</svg>"]) + "\n"
 
 
-def record_latencies(results):
-    """Writes the latencies of a benchmark's results to published_latency.tsv, and prints them as a Markdown table."""
-    with open(results) as file:
-        rows = [row for row in json.load(file)["rows"] if "point" in row and row["median"]["sustained"]]
-    if not rows:
-        raise SystemExit(f"{results} contains no latencies.")
-    columns = ["records/s", "sustained", *LATENCY_TITLES]
-    header = ["disk", "axis", "value", "system", *columns]
-    lines = [
-        [*map(str, row["point"]), row["side"], *(f"{row['median'][name]:.2f}" for name in columns)] for row in rows
-    ]
-    with open(LATENCIES, "w", newline="") as file:
-        csv.writer(file, delimiter="\t", lineterminator="\n").writerows([header, *lines])
-    for line in (header, ["---"] * len(header), *lines):
-        print(f"| {' | '.join(line)} |")
-
-
-def latency_curves():
-    """Returns an SVG document with a panel for each disk, axis and latency, without the rates not sustained."""
-    panels = {}
-    with open(LATENCIES, newline="") as file:
-        for line in csv.DictReader(file, delimiter="\t"):
-            for column, title in LATENCY_TITLES.items() if float(line["sustained"]) >= SUSTAINED_MIN else ():
-                series = panels.setdefault((f"{title} ({line['disk']})", line["axis"]), {})
-                series.setdefault(line["system"], []).append((int(line["value"]), float(line[column])))
-    return draw(Panel(title, axis, list(series.items()), logarithmic="xy") for (title, axis), series in panels.items())
-
-
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("results", nargs="?", help="the results.json with new latencies")
-    if results := parser.parse_args().results:
-        record_latencies(results)
-    if os.path.exists(LATENCIES):
-        with open(os.path.join(IMAGES, "latency.svg"), "w") as file:
-            file.write(latency_curves())
     for name, rows in read_plots().items():
         with open(os.path.join(IMAGES, f"{name}.svg"), "w") as file:
             file.write(bar_chart(TITLES[name], rows))
