@@ -1,8 +1,8 @@
 """Compares Martlet with the Apache Kafka distribution in KAFKA_HOME: broker CPU, throughput, latency, memory, failover.
 
-The benchmark starts one node of each system, and later three nodes of each system. Kafka first runs the workloads for
-the warm-up time, so that the JIT compiler has optimized the broker. The measured runs then alternate between the two
-systems, which receive the same requests from the same client.
+The benchmark starts one node of each system, and later three nodes of each system. Both systems receive the same
+requests from the same client. Only one cluster runs at a time, because even an idle cluster uses the cores. Kafka first
+runs the workloads until its JIT compiler has optimized the broker.
 """
 
 import contextlib
@@ -22,6 +22,7 @@ from mixed_cluster import KAFKA, MARTLET, DefaultSettingsCluster, wait_until  # 
 from support.clients import client_failover  # noqa: E402
 from support.cluster import PORT_BASE  # noqa: E402
 from support.security.certificates import Certificates  # noqa: E402
+from usage import CpuMeter  # noqa: E402
 
 # The options with which kafka-server-start.sh starts a broker.
 JVM_OPTIONS = [
@@ -54,6 +55,10 @@ TLS_PORT_OFFSET = 50
 PARTITIONS_PER_REQUEST = 1_000
 # The estimated seconds of one run of a workload on both systems, and of one failover trial.
 RUN_SECONDS, TRIAL_SECONDS = 12, 70
+# Kafka is warm when its JIT compiler has used less than this share of the brokers' CPU time during one window.
+WARM_COMPILER_SHARE = 0.02
+# The minimum duration of a window. The compiler works in bursts, so a shorter window could end the warm-up too early.
+WINDOW_SECONDS = 30
 
 
 def missing_prerequisite():
@@ -74,7 +79,8 @@ class ComparedCluster:
         tls_addresses = [f"127.0.0.1:{node.port + TLS_PORT_OFFSET}" for node in self.nodes]
         self.tls_endpoint = (",".join(tls_addresses), certificates.properties())
         for node, address in zip(self.nodes, tls_addresses):
-            node.jvm_options = JVM_OPTIONS
+            # The JVM must keep its idle compiler threads, because the CPU time of a thread that has ended is unknown.
+            node.jvm_options = [*JVM_OPTIONS, "-XX:-UseDynamicNumberOfCompilerThreads"]
             listeners = f"{node.properties['listeners']},SSL://{address}"
             node.write_config(
                 listeners=listeners,
@@ -122,42 +128,73 @@ def running_cluster(implementation, nodes):
     with side.cluster:
         side.cluster.start()
         yield side
+    # The kernel must not write this cluster's dirty pages during the next measurement.
+    os.sync()
 
 
-def warm_up(side, loads, seconds, programs):
-    """Runs the workloads in turn until `seconds` have passed and every workload has run at least once."""
+def window_seconds(options):
+    return max(min(WINDOW_SECONDS, options.warm_up), 1)
+
+
+def warm_up_kafka(side, name, run_round, options):
+    """Calls `run_round` until Kafka is warm. No window begins after the time limit `options.warm_up`.
+
+    A round runs every workload of the measurement `name` once, and a window consists of whole rounds.
+    """
     began = time.monotonic()
-    for count, load in enumerate(itertools.cycle(loads)):
-        if count >= len(loads) and time.monotonic() - began >= seconds:
-            break
-        topic = f"warm-up-{count}"
+    while True:
+        meter, window_end = CpuMeter(side.pids), time.monotonic() + window_seconds(options)
+        while time.monotonic() < window_end:
+            run_round()
+        (_, share), seconds = meter.read(), time.monotonic() - began
+        print(f"{name}: after {seconds:.0f} s of warm-up, Kafka's JIT compiler uses {share:.1%} of its CPU", flush=True)
+        if share < WARM_COMPILER_SHARE:
+            return
+        if seconds >= options.warm_up:
+            options.report.warn(
+                f"Kafka is NOT WARM in '{name}', so the comparison favours Martlet. The warm-up reached its limit of "
+                f"{options.warm_up} s while the JIT compiler still used {share:.1%} of Kafka's CPU time, which is not "
+                f"below {WARM_COMPILER_SHARE:.0%}. Raise WARM_UP."
+            )
+            return
+
+
+def run_unmeasured(side, loads, programs):
+    for index, load in enumerate(loads):
+        topic = f"warm-up-{index}"
         with prepared_topic(side, load, topic, programs):
             send(load, side.servers, topic, programs, side.tls_endpoint)
-    print(f"{side.name} was warmed up with {count} runs in {time.monotonic() - began:.0f} s", flush=True)
 
 
 def scaled(load, factor):
     return replace(load, records=max(int(load.records * factor), 1_000))
 
 
+def measure_workloads(implementation, loads, options):
+    """Measures `loads` on a new cluster of one system, and returns the figures of the runs of each load."""
+    programs, nodes = options.programs, loads[0].nodes
+    with running_cluster(implementation, nodes) as side:
+        if implementation == KAFKA:
+            warm_up_kafka(side, f"nodes: {nodes}", lambda: run_unmeasured(side, loads, programs), options)
+        else:
+            # Martlet compiles nothing at run time. One short round creates its internal topics.
+            run_unmeasured(side, [scaled(load, 0.1) for load in loads], programs)
+        return [
+            [measure_on_new_topic(side, load, f"run-{index}-{turn}", programs) for turn in range(options.runs)]
+            for index, load in enumerate(loads)
+        ]
+
+
 def compare_workloads(cells, options):
     """Measures `cells`, which all need the same number of nodes, on both systems."""
-    report, programs = options.report, options.programs
+    report, nodes = options.report, cells[0].load.nodes
     loads = [scaled(cell.load, options.kafka_scale) for cell in cells]
-    nodes = loads[0].nodes
-    with running_cluster(KAFKA, nodes) as kafka, running_cluster(MARTLET, nodes) as martlet:
-        warm_up(kafka, loads, options.warm_up, programs)
-        # Martlet compiles nothing at run time. One short round creates its internal topics.
-        warm_up(martlet, [scaled(load, 0.1) for load in loads], 0, programs)
-        for index, (cell, load) in enumerate(zip(cells, loads)):
-            runs = {martlet: [], kafka: []}
-            for turn in range(options.runs):
-                # The order changes in each round, so that neither system always follows the other.
-                for side in (martlet, kafka) if turn % 2 == 0 else (kafka, martlet):
-                    runs[side].append(measure_on_new_topic(side, load, f"run-{index}-{turn}", programs))
-            for side, figures in runs.items():
-                report.load(cell, side.name, figures)
-            report.ratio(cell.name, runs[martlet], runs[kafka])
+    # Martlet runs directly after Kafka's measured runs, so that the machine's speed has little time to change.
+    kafka, martlet = (measure_workloads(implementation, loads, options) for implementation in (KAFKA, MARTLET))
+    for cell, ours, theirs in zip(cells, martlet, kafka):
+        report.load(cell, "martlet", ours)
+        report.load(cell, "kafka", theirs)
+        report.ratio(cell.name, ours, theirs)
     report.row(f"load average after the workloads, nodes: {nodes}", os.getloadavg()[0], "")
 
 

@@ -208,7 +208,7 @@ def read_options():
     )
     parser.add_argument("--streams-scale", type=float, default=1, help="factor for the input size of `streams`")
     parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
-    parser.add_argument("--warm-up", type=int, default=300, help="seconds of warm-up for each Kafka cluster")
+    parser.add_argument("--warm-up", type=int, default=900, help="limit in seconds on the warm-up of a Kafka cluster")
     parser.add_argument("--seconds", type=int, help="duration of each run (the default depends on the part)")
     parser.add_argument("--axis", help="run only the shapes of `openmessaging` that vary this, such as `partitions`")
     parser.add_argument("--baseline", type=os.path.abspath, help="another Martlet binary for `batch-cost`")

@@ -11,6 +11,7 @@ import threading
 
 from loads import LIMIT
 from support.clients import java_client
+from usage import CpuMeter
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -49,6 +50,13 @@ class JavaLoad:
             return json.loads(self._read_line("{"))
         finally:
             timer.cancel()
+
+    def run_metered(self, way, load, side, topic, seconds):
+        """Performs a run, and adds the brokers' CPU seconds and their JIT compilers' share to its result."""
+        meters = []
+        done = self.run(way, load, side.servers, topic, seconds, on_start=lambda: meters.append(CpuMeter(side.pids)))
+        used, compiler_share = meters[0].read()
+        return done | {"cpu": used, "compiler share": compiler_share}
 
     def _read_line(self, prefix):
         line = self.process.stdout.readline()

@@ -12,6 +12,7 @@ from dataclasses import replace
 import frames
 from support.cluster import Cluster, run
 from usage import (
+    CpuMeter,
     allocations,
     cpu,
     machine_times,
@@ -276,16 +277,16 @@ def measure(side, load, topic, programs):
     if load.rate:
         send(replace(load, way="produce", records=1), side.servers, topic, programs, side.tls_endpoint)
     read = sum(map(read_from_disk, side.pids))
-    before, machine = [cpu(pid) for pid in side.pids], machine_times()
+    meter, machine = CpuMeter(side.pids), machine_times()
     done = send(load, side.servers, topic, programs, side.tls_endpoint)
-    used = sum(cpu(pid) - start for pid, start in zip(side.pids, before)) if side.pids else None
+    used, compiler_share = meter.read()
     copies = load.clients if load.way == "fetch" else 1
     figures = {f"p{name}": ms for name, ms in done["percentiles"].items()}
     figures |= {"MB/s": load.volume * copies * 1e3 / done["seconds"], "timeline": done["timeline"]}
     stolen, ticks = (now - then for now, then in zip(machine_times(), machine))
     figures["stolen"] = stolen / max(ticks, 1)
-    if used is not None:
-        figures |= costs(load, used, copies)
+    if side.pids:
+        figures |= costs(load, used, copies) | {"compiler share": compiler_share}
         figures["from disk"] = (sum(map(read_from_disk, side.pids)) - read) / load.volume
         figures["RSS MB"] = max(status(pid, "VmHWM") for pid in side.pids)
     return figures

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from apache_kafka import KAFKA, MARTLET, ComparedCluster, distribution
+from apache_kafka import KAFKA, MARTLET, ComparedCluster, distribution, warm_up_kafka, window_seconds
 from cells import Load
 from java_load import JavaLoad
 from loads import evict, send
@@ -40,8 +40,7 @@ SYSTEMS = {MARTLET: ("martlet, not synced", "martlet"), KAFKA: ("kafka", "kafka,
 SETUP_SECONDS = 10
 # The default duration of a run, in seconds.
 SECONDS = 10
-# Martlet compiles nothing at run time, so its warm-up serves only the client.
-WARM_UP_RATE, CLIENT_WARM_UP_SECONDS = 5_000, 30
+WARM_UP_RATE = 5_000
 
 
 @dataclass(frozen=True)
@@ -203,11 +202,20 @@ def measure_shape(cluster, shape, topic, client, options):
         options.report.latencies(f"{disk.name}: {shape.name}", system, runs, point=(disk.name, shape.axis, shape.value))
 
 
-def warm_up(side, seconds, client):
+def warm_up(side, client, options):
     """Runs a workload, so that the JIT compilers of the brokers and of the client optimize their code."""
-    side.create("warm-up", BASE)
-    client.run("echo", replace(BASE, rate=WARM_UP_RATE), side.servers, "warm-up", max(seconds, 1))
-    side.delete("warm-up")
+
+    def run_round():
+        # Each round has a new topic, so that a long warm-up does not fill the disks.
+        side.create("warm-up", BASE)
+        client.run("echo", replace(BASE, rate=WARM_UP_RATE), side.servers, "warm-up", window_seconds(options))
+        side.delete("warm-up")
+
+    if side.cluster.implementation == KAFKA:
+        warm_up_kafka(side, "openmessaging", run_round, options)
+    else:
+        # Martlet compiles nothing at run time, so its warm-up serves only the client.
+        run_round()
 
 
 def measure(implementation, disk, shapes, options):
@@ -215,7 +223,7 @@ def measure(implementation, disk, shapes, options):
     with many_descriptors(), contextlib.ExitStack() as stack:
         cluster = ClusterOnDisks(stack, implementation, disk)
         client = stack.enter_context(JavaLoad())
-        warm_up(cluster.side, warm_up_seconds(implementation, options), client)
+        warm_up(cluster.side, client, options)
         for index, shape in enumerate(shapes):
             try:
                 measure_shape(cluster, shape, f"shape-{index}", client, options)
@@ -224,10 +232,6 @@ def measure(implementation, disk, shapes, options):
             # The last topic disappears with the disks.
             if index + 1 < len(shapes):
                 cluster.side.delete(f"shape-{index}")
-
-
-def warm_up_seconds(implementation, options):
-    return options.warm_up if implementation == KAFKA else min(options.warm_up, CLIENT_WARM_UP_SECONDS)
 
 
 def plan(options):
@@ -244,7 +248,7 @@ def plan(options):
             continue
         for implementation in implementations:
             seconds = 2 * len(shapes) * (SETUP_SECONDS + options.runs * (options.seconds or SECONDS))
-            seconds += warm_up_seconds(implementation, options)
+            seconds += options.warm_up if implementation == KAFKA else window_seconds(options)
             task = functools.partial(measure, implementation, disk, shapes, options)
             tasks.append((f"{implementation} on {disk.name}", seconds, task))
     return tasks

@@ -55,6 +55,7 @@ class Report:
     def __init__(self):
         self.rows = []
         self.failures = []
+        self.warnings = []
         self._headed = None
 
     def _head(self, kind, columns):
@@ -75,6 +76,8 @@ class Report:
         stolen = median([run.get("stolen", 0) for run in runs])
         if stolen > STOLEN_MAX:
             print(f"  CPU steal time was {stolen:.0%} during the run")
+        if compiler_share := median([run.get("compiler share", 0) for run in runs]):
+            print(f"  the JIT compiler used {compiler_share:.1%} of the brokers' CPU time")
         sync = median([run["sync p99"] for run in runs if "sync p99" in run])
         if sync is not None:
             print(f"  the p99 latency of fdatasync was {short(sync)} ms")
@@ -139,8 +142,13 @@ class Report:
         print(f"{name}: failed: {reason}", flush=True)
         self.failures.append({"what": name, "reason": reason})
 
+    def warn(self, text):
+        """Prints a reason to distrust some figures. `explain` repeats the warning."""
+        print(f"WARNING: {text}", flush=True)
+        self.warnings.append(text)
+
     def explain(self):
-        """Prints the legend of the workload columns, once at the end."""
+        """Prints the legend of the workload columns and all warnings, once at the end."""
         for key, columns in (("runs", COLUMNS), ("latency_runs", LATENCY_COLUMNS)):
             if not any(key in row for row in self.rows):
                 continue
@@ -148,6 +156,8 @@ class Report:
             for name, meaning in columns.items():
                 if meaning:
                     print(f"{name:>10}  {meaning}")
+        for text in self.warnings:
+            print(f"\nWARNING: {text}")
 
     def contents(self):
-        return {"processors": os.cpu_count(), "rows": self.rows, "failures": self.failures}
+        return {"processors": os.cpu_count(), "rows": self.rows, "failures": self.failures, "warnings": self.warnings}

@@ -28,6 +28,22 @@ def compiler_cpu(pid):
     return nanoseconds / 1e9
 
 
+class CpuMeter:
+    """A measurement of the CPU time that some processes have used since the meter was created."""
+
+    def __init__(self, pids):
+        self.pids = pids
+        self.start = self._totals()
+
+    def _totals(self):
+        return sum(map(cpu, self.pids)), sum(map(compiler_cpu, self.pids))
+
+    def read(self):
+        """Returns the CPU seconds, and the fraction of these seconds that JIT compilers have used."""
+        used, compiling = (now - then for now, then in zip(self._totals(), self.start))
+        return used, compiling / used if used else 0
+
+
 def thread_times(pid):
     """Returns the CPU seconds of each thread of a process, by thread ID."""
     seconds = {}
