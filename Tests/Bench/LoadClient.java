@@ -20,13 +20,13 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 /**
  * A load generator with Kafka's Java client. One JVM performs all runs of a benchmark, so its code stays compiled.
  *
- * <p>Each input line is a run: {@code fill|peak|echo SERVERS TOPIC SECONDS RATE PRODUCERS SIZE LINGER}. The program
- * prints {@code started} when the measurement begins, and then one line of JSON. Any failed record ends the program.
+ * <p>Each input line is a run: {@code KIND SERVERS TOPIC SECONDS RATE CLIENTS SIZE LINGER}. The program prints
+ * {@code started} when the measurement begins, and then one line of JSON. Any failed record ends the program.
  */
 public final class LoadClient {
-    private static final long SECOND = 1_000_000_000L;
+    static final long SECOND = 1_000_000_000L;
     /** The time at the start of a run in which the clients connect and the queues fill. It is not measured. */
-    private static final int RAMP_SECONDS = 3;
+    static final int RAMP_SECONDS = 3;
 
     private final String servers;
     private final String topic;
@@ -57,16 +57,23 @@ public final class LoadClient {
         var input = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = input.readLine()) != null; ) {
             String[] words = line.split(" ");
-            var run = new LoadClient(words);
-            String result = switch (words[0]) {
-                case "fill" -> run.fill();
-                case "peak" -> run.peak();
-                case "echo" -> run.echo();
-                default -> throw new IllegalArgumentException(line);
-            };
-            run.producers.forEach(KafkaProducer::close);
-            System.out.println(result);
+            System.out.println(switch (words[0]) {
+                case "transactions" -> new CoordinatorLoad(words).transactions();
+                case "offset-commits" -> new CoordinatorLoad(words).offsetCommits();
+                default -> new LoadClient(words).produce(words[0]);
+            });
         }
+    }
+
+    private String produce(String kind) throws InterruptedException {
+        String result = switch (kind) {
+            case "fill" -> fill();
+            case "peak" -> peak();
+            case "echo" -> echo();
+            default -> throw new IllegalArgumentException(kind);
+        };
+        producers.forEach(KafkaProducer::close);
+        return result;
     }
 
     private static void fail(Throwable error) {
@@ -153,7 +160,7 @@ public final class LoadClient {
         }
     }
 
-    private static String percentiles(long[] nanoseconds) {
+    static String percentiles(long[] nanoseconds) {
         Arrays.sort(nanoseconds);
         var entries = new ArrayList<String>();
         for (String name : List.of("50", "99", "99.9")) {

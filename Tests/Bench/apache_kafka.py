@@ -69,9 +69,10 @@ def missing_prerequisite():
 class ComparedCluster:
     """A cluster of one of the two systems, with a plaintext listener and a TLS listener on each node."""
 
-    def __init__(self, implementation, nodes):
+    def __init__(self, implementation, nodes, **settings):
         self.name = implementation.lower()
-        self.cluster = DefaultSettingsCluster(implementation, nodes, port_base=PORT_BASES[implementation], **SETTINGS)
+        settings = SETTINGS | settings
+        self.cluster = DefaultSettingsCluster(implementation, nodes, port_base=PORT_BASES[implementation], **settings)
         self.nodes = list(self.cluster.nodes.values())
         self.servers = self.cluster.bootstrap
         certificates = Certificates(os.path.join(self.cluster.directory, "certificates"))
@@ -123,8 +124,8 @@ class ComparedCluster:
 
 
 @contextlib.contextmanager
-def running_cluster(implementation, nodes):
-    side = ComparedCluster(implementation, nodes)
+def running_cluster(implementation, nodes, **settings):
+    side = ComparedCluster(implementation, nodes, **settings)
     with side.cluster:
         side.cluster.start()
         yield side

@@ -28,6 +28,7 @@ import counts  # noqa: E402
 import group_bench  # noqa: E402
 import lifecycle  # noqa: E402
 import openmessaging  # noqa: E402
+import operations  # noqa: E402
 import peak  # noqa: E402
 import planner  # noqa: E402
 import registry  # noqa: E402
@@ -154,7 +155,7 @@ def plan(options):
             if name in chosen
         ]
     if "kafka" in chosen:
-        tasks += apache_kafka.plan(options)
+        tasks += apache_kafka.plan(options) + operations.plan(options)
     if "openmessaging" in chosen:
         tasks += openmessaging.plan(options)
     if "peak" in chosen:

@@ -29,6 +29,8 @@ class Load:
     clients: int = 1
     # Whether each record has its own key, so that consecutive records go to different partitions.
     keyed: bool = False
+    # If this is not 0, each record gets one of this many keys at random. Only Martlet's perf tools support this.
+    random_keys: int = 0
     # Whether the log is evicted from the page cache first, so that fetches read from disk.
     cold: bool = False
     # Whether the client connects with TLS. Only Martlet's perf tools and the clusters of apache_kafka.py support this.

@@ -35,7 +35,10 @@ class JavaLoad:
             self.process = None
 
     def run(self, way, load, servers, topic, seconds=0, on_start=lambda: None):
-        """Performs a run of the kind `fill`, `peak` or `echo`. Calls `on_start` when the measured part begins."""
+        """Performs a run of the kind `fill`, `peak`, `echo`, `transactions` or `offset-commits`.
+
+        Calls `on_start` when the measured part begins.
+        """
         if not self.process:
             options = ["-Xms1g", "-Xmx1g", "-XX:+UseParallelGC", "-Dslf4j.internal.verbosity=ERROR"]
             command = ["java", *options, "-cp", f"{java_client.JARS}/*:{java_client.classes(HERE)}", "LoadClient"]

@@ -9,6 +9,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
+from confluent_kafka.admin import AdminClient
+
 import frames
 from support.cluster import Cluster, run
 from usage import (
@@ -197,6 +199,7 @@ def _by_swift_producer(load, connection, topic):
         *connection,
         *(transactions if load.transaction_ms else []),
         *(["--record-key-range", str(load.records)] if load.keyed else []),
+        *(["--record-key-range", str(load.random_keys), "--key-distribution", "random"] if load.random_keys else []),
         "--topic",
         topic,
         "--num-records",
@@ -296,22 +299,24 @@ def costs(load, used, copies=1):
     return {"s/GB": used / load.volume / copies, "us/record": used * 1e6 / load.records / copies}
 
 
+def wait_for_isr_size(node, topic, size):
+    """Waits until `node` reports an ISR of `size` replicas for every partition of the topic."""
+    admin = AdminClient({"bootstrap.servers": f"127.0.0.1:{node.port}"})
+    deadline = time.monotonic() + LIMIT
+    while {len(p.isrs) for p in admin.list_topics(topic, timeout=10).topics[topic].partitions.values()} != {size}:
+        if time.monotonic() > deadline:
+            raise AssertionError(f"the ISRs of {topic} did not reach {size} replicas within {LIMIT} s")
+        time.sleep(0.005)
+
+
 def catch_up(side, load, topic):
     """Stops a node, writes the topic, and measures how fast the restarted node replicates all of it."""
-    from confluent_kafka.admin import AdminClient
-
     away = side.nodes[-1]
     away.terminate()
     send(replace(load, way="produce"), ",".join(f"127.0.0.1:{n.port}" for n in side.nodes[:-1]), topic, None)
-    admin = AdminClient({"bootstrap.servers": f"127.0.0.1:{side.nodes[0].port}"})
     before, began = sum(cpu(node.process.pid) for node in side.nodes[:-1]), time.monotonic()
     away.start()
-    while not all(
-        len(p.isrs) == load.replication for p in admin.list_topics(topic, timeout=10).topics[topic].partitions.values()
-    ):
-        if time.monotonic() - began > LIMIT:
-            raise AssertionError("the follower does not catch up")
-        time.sleep(0.005)
+    wait_for_isr_size(side.nodes[0], topic, load.replication)
     seconds = time.monotonic() - began
     used = sum(cpu(pid) for pid in side.pids) - before
     return {
