@@ -211,7 +211,11 @@ def read_options():
     parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
     parser.add_argument("--warm-up", type=int, default=900, help="limit in seconds on the warm-up of a Kafka cluster")
     parser.add_argument("--seconds", type=int, help="duration of each run (the default depends on the part)")
-    parser.add_argument("--axis", help="run only the shapes of `openmessaging` that vary this, such as `partitions`")
+    parser.add_argument(
+        "--axis",
+        type=lambda text: text.split(","),
+        help="run only the shapes of `openmessaging` on these axes, such as `partitions`",
+    )
     parser.add_argument("--baseline", type=os.path.abspath, help="another Martlet binary for `batch-cost`")
     parser.add_argument("--replicas", type=int, default=rolling_restart.REPLICAS, help="size of `rolling-restart`")
     parser.add_argument("--rate", type=int, help="records/s of the shapes in `openmessaging` that vary no rate")
@@ -224,8 +228,8 @@ def read_options():
     if unknown:
         parser.error(f"there is no part {', '.join(unknown)}")
     axes = {shape.axis for shape in openmessaging.SHAPES}
-    if options.axis and options.axis not in axes:
-        parser.error(f"there is no axis {options.axis}; the axes are: {', '.join(sorted(axes))}")
+    if unknown := set(options.axis or []) - axes:
+        parser.error(f"there is no axis {', '.join(unknown)}; the axes are: {', '.join(sorted(axes))}")
     if {"kafka", "peak"} & set(options.only or []) and (reason := apache_kafka.missing_prerequisite()):
         parser.error(f"the comparison with Apache Kafka cannot run: {reason}")
     return options

@@ -3,7 +3,8 @@
 Three nodes replicate keyed 1 KiB records with acks=all and linger.ms=1. Each node has its own loop-mounted file system.
 Each shape runs on Martlet with and without syncs. If KAFKA_HOME is set, it also runs on Apache Kafka with its defaults
 and with flush.messages=1. All latencies count from a record's scheduled send time.
-Like the OpenMessaging benchmark, the shapes with a fixed rate use Kafka's Java client.
+Like the OpenMessaging benchmark, the shapes with a fixed rate use Kafka's Java client. The exception is the shape after
+a bulk load, which uses librdkafka to send each record in its own request.
 """
 
 import contextlib
@@ -32,8 +33,13 @@ BASE = Load(
 BACKLOG = replace(BASE, way="produce", client="librdkafka", rate=0)
 # Martlet's producer combines the partitions in one request, as the Java producer does, but needs less CPU time.
 PEAK = replace(BASE, way="produce", client="martlet", rate=0)
+# The workload that leaves many dirty pages in a topic without syncs, and the workload that directly follows it.
+BULK = replace(PEAK, keyed=False, linger=5)
+SINGLE_RECORDS = replace(BASE, way="produce", client="librdkafka", linger=0)
 # The number of records that a workload without a rate sends for each second of the requested duration.
 PEAK_RECORDS_PER_SECOND = 50_000
+# A bulk load has at most this number of records, so that the runs of a shape fit on the disks.
+BULK_RECORDS_MAX = 500_000
 # The name of each system's configuration without and with syncs.
 SYSTEMS = {MARTLET: ("martlet, not synced", "martlet"), KAFKA: ("kafka", "kafka, flush.messages=1")}
 # The estimated seconds in which a topic is created, prepared and deleted.
@@ -69,6 +75,8 @@ class Shape(NamedTuple):
     load: Load
     # The number of records that a second consumer reads from disk while the load runs.
     backlog: int = 0
+    # Whether a bulk load writes to the topic directly before each run.
+    follows_bulk_load: bool = False
 
     @property
     def name(self):
@@ -85,6 +93,11 @@ class Shape(NamedTuple):
 DISKS = [Disk(file_system, limit) for file_system in ("ext4", "xfs") for limit in (0, 3_000)]
 SHAPES = [
     *(Shape("partitions", count, replace(BASE, partitions=count)) for count in (1, 6, 100, 1_000, 10_000)),
+    *(Shape("busy partitions", count, replace(BASE, partitions=count, rate=5_000)) for count in (6, 100, 1_000)),
+    *(
+        Shape("partitions after a bulk load", count, replace(SINGLE_RECORDS, partitions=count), follows_bulk_load=True)
+        for count in (6, 100, 1_000)
+    ),
     *(Shape("producers", count, replace(BASE, clients=count)) for count in (1, 10, 100)),
     *(Shape("records/s", rate, replace(BASE, rate=rate, clients=4)) for rate in (1_000, 5_000, 10_000, 20_000)),
     *(Shape("partitions at the peak rate", count, replace(PEAK, partitions=count)) for count in (6, 100, 1_000)),
@@ -158,6 +171,8 @@ def measure_run(cluster, shape, topic, client, options):
     cluster.settle()
     if shape.backlog:
         cluster.evict(topic)
+    if shape.follows_bulk_load:
+        send(replace(BULK, records=min(PEAK_RECORDS_PER_SECOND * seconds, BULK_RECORDS_MAX)), servers, topic, programs)
     if not load.rate:
         prefault_memory(load.volume * load.replication)
     before = reading = None
@@ -168,7 +183,7 @@ def measure_run(cluster, shape, topic, client, options):
             before = cluster.usage()
             reading = thread.submit(send, reader, servers, topic, programs) if shape.backlog else None
 
-        if load.rate:
+        if load.client == "java":
             done = client.run("echo", load, servers, topic, seconds, on_start=start)
         else:
             start()
@@ -179,10 +194,11 @@ def measure_run(cluster, shape, topic, client, options):
         if reading:
             figures["read MB/s"] = reader.volume * 1e3 / reading.result()["seconds"]
     # At the peak rate, latency only shows the length of the producer's queue.
-    for kind, key in (("ack", "publish_percentiles"), ("e2e", "percentiles")) if load.rate else ():
-        figures |= {f"{kind} p{name}": ms for name, ms in done[key].items()}
     if load.rate:
+        figures |= {f"ack p{name}": ms for name, ms in done["publish_percentiles"].items()}
         figures["sustained"] = figures["records/s"] / load.rate
+    if load.way == "echo":
+        figures |= {f"e2e p{name}": ms for name, ms in done["percentiles"].items()}
     return figures
 
 
@@ -240,7 +256,7 @@ def plan(options):
     tasks = []
     for disk in DISKS:
         shapes = [shape.at_rate(options.rate) for shape in SHAPES if options.cell in f"{disk.name}: {shape.name}"]
-        shapes = [shape for shape in shapes if options.axis in (None, shape.axis)]
+        shapes = [shape for shape in shapes if not options.axis or shape.axis in options.axis]
         if not shapes:
             continue
         if reason := disk.missing_prerequisite():

@@ -102,9 +102,11 @@ PERCENTILES = {
 def _latency_curves(rows):
     """Returns a panel for each disk, axis and kind of latency. Each system has a line for p50 and a line for p99.9."""
     panels = {}
-    for row in (row for row in rows if "point" in row and row["median"]["ack p50"] is not None):
+    for row in (row for row in rows if "point" in row):
         disk, axis, value = row["point"]
         for kind, title in (("ack", "Publish latency"), ("e2e", "End-to-end latency")):
+            if row["median"][f"{kind} p50"] is None:
+                continue
             lines = panels.setdefault((f"{title}, ms: {disk}", axis), {})
             for percentile in ("p50", "p99.9"):
                 latency = max(row["median"][f"{kind} {percentile}"], 0.01)
