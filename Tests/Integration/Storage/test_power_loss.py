@@ -1,25 +1,35 @@
-"""Simulates power loss by shutting down a file system under load, so that only synced data remains after remounting."""
+"""Simulates power loss under load, by shutting down a file system or by cutting the power of a volatile drive.
+
+MARTLET_SEED selects the sectors that the volatile drives keep. MARTLET_POWER_LOSS_PARTITIONS sets the size of the test
+with many partitions.
+"""
 
 import fcntl
 import json
+import mmap
 import os
 import random
 import shutil
 import struct
 import subprocess
+import tempfile
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from confluent_kafka import KafkaException, Producer
 
-from support.checker import Load, check
-from support.cluster import Cluster, run
+from support.checker import Load, check, compare, read_topic
+from support.cluster import Cluster, many_descriptors, run
+from support.storage import volatile_drive
 from support.storage.compacted import KeyedLoad, newest_on_disk, wait_for_name
 from support.storage.small_disk import SKIP_REASON, SmallDisk
 
 # The shutdown ioctl of ext4 and XFS, and its flag that skips flushing the file system's journal.
 SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2
+SEED = int(os.environ.get("MARTLET_SEED", "1"))
+VOLATILE_SKIP_REASON = SKIP_REASON or volatile_drive.missing_prerequisite()
 
 
 class Power(SmallDisk):
@@ -34,11 +44,39 @@ class Power(SmallDisk):
     def restore(self):
         """Remounts the file system. All processes that used it must have exited."""
         subprocess.run(["umount", self.directory], check=True)
-        subprocess.run(["mount", "-o", "loop", self.image, self.directory], check=True)
+        self.mount()
+
+
+class VolatilePower(SmallDisk):
+    """A file system on a volatile drive. `losses` has the numbers of kept and unflushed sectors of each power loss."""
+
+    def __init__(self, directory, **options):
+        self.random = random.Random(f"{SEED} {os.path.basename(os.path.dirname(directory))}")
+        self.losses = []
+        super().__init__(directory, **options)
+
+    def mount(self):
+        self.drive = volatile_drive.VolatileDrive(self.image, self.directory, self.random.getrandbits(32))
+
+    def lose(self):
+        self.losses.append(self.drive.lose_power())
+
+    def restore(self):
+        """Remounts the file system. All processes that used it must have exited."""
+        subprocess.run(["umount", self.directory], check=True)
+        self.drive.wait_until_detached()
+        self.mount()
+
+    def unmount(self):
+        super().unmount()
+        self.drive.wait_until_detached()
+        print(f"seed {SEED}, kept and unflushed sectors: {self.losses} ... ", end="", flush=True)
 
 
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class PowerLoss(unittest.TestCase):
+    disk_class = Power
+
     def begin(self, **settings):
         self.cluster = Cluster(
             3,
@@ -52,7 +90,7 @@ class PowerLoss(unittest.TestCase):
         # `remove` stops the nodes before it unmounts their disks.
         self.addCleanup(self.remove)
         for number, node in self.cluster.nodes.items():
-            self.disks[number] = Power(node.properties["log.dirs"], mebibytes=512)
+            self.disks[number] = self.disk_class(node.properties["log.dirs"], mebibytes=512)
         self.cluster.start()
 
     def remove(self):
@@ -67,8 +105,9 @@ class PowerLoss(unittest.TestCase):
         return os.path.join(self.cluster.nodes[number].properties["log.dirs"], f"{topic}-0")
 
     def lose_power(self, victims):
-        for victim in victims:
-            self.disks[victim].lose()
+        # A volatile drive waits for its next flush, and the other drives must not complete flushes in that time.
+        with ThreadPoolExecutor() as threads:
+            list(threads.map(lambda victim: self.disks[victim].lose(), victims))
         for victim in victims:
             self.cluster.nodes[victim].kill()
         for victim in victims:
@@ -237,14 +276,19 @@ class JournalPowerLoss(unittest.TestCase):
     """A single node has no replica that could repair its logs, so only its journal protects the recent records."""
 
     PARTITIONS = 24
+    disk_class = Power
 
-    def begin(self, file_system="ext4", **settings):
+    def start_node(self, file_system, mebibytes=512, **settings):
         self.cluster = Cluster(1, **settings)
         self.node = self.cluster.nodes[1]
         self.addCleanup(self.cluster.stop)
-        self.disk = Power(self.node.properties["log.dirs"], mebibytes=512, file_system=file_system)
+        self.disk = self.disk_class(self.node.properties["log.dirs"], mebibytes=mebibytes, file_system=file_system)
         self.addCleanup(self.disk.unmount)
         self.cluster.start()
+        self.addCleanup(self.node.kill)
+
+    def begin(self, file_system="ext4", **settings):
+        self.start_node(file_system, **settings)
         self.cluster.create_topic("orders", self.PARTITIONS, segment_ms=700)
         load = Load(self.cluster.bootstrap, "orders", self.PARTITIONS, name="p" * 200, rate=600, log_level=0)
         self.addCleanup(load.abandon)
@@ -260,9 +304,9 @@ class JournalPowerLoss(unittest.TestCase):
         self.node.kill()
         self.disk.restore()
 
-    def restart(self):
+    def restart(self, timeout=30):
         self.node.start()
-        self.node.wait_ready()
+        self.node.wait_ready(timeout)
 
     def journal_findings(self):
         """Returns the severities of the findings that `migrate check` reports about the journal."""
@@ -367,3 +411,57 @@ class JournalPowerLoss(unittest.TestCase):
         self.assertIn("the journal is missing or corrupt", refused.stderr)
         self.restart()
         self.assertRegex(self.node.tail(1_000_000), r"journalIncomplete .*missing or corrupt")
+
+
+@unittest.skipIf(VOLATILE_SKIP_REASON, VOLATILE_SKIP_REASON)
+class VolatileCachePowerLoss(PowerLoss):
+    disk_class = VolatilePower
+
+
+@unittest.skipIf(VOLATILE_SKIP_REASON, VOLATILE_SKIP_REASON)
+class VolatileCacheJournalPowerLoss(JournalPowerLoss):
+    disk_class = VolatilePower
+
+    def test_records_of_many_partitions_survive_power_loss(self):
+        partitions = int(os.environ.get("MARTLET_POWER_LOSS_PARTITIONS", "1000"))
+        self.enterContext(many_descriptors())
+        # The ring holds about four records of each partition, so the write-back is active when the power fails.
+        self.start_node("ext4", mebibytes=512 + partitions // 2, log_journal_bytes=partitions * 4096)
+        self.cluster.create_topic("orders", partitions)
+        settings = {"message.timeout.ms": 600_000, "log_level": 0}
+        load = Load(self.cluster.bootstrap, "orders", partitions, name="p" * 1000, rate=1000, **settings)
+        self.addCleanup(load.abandon)
+        load.start()
+        rng = random.Random(SEED)
+        for _ in range(3):
+            load.wait_each_partition(timeout=300)
+            load.wait_acknowledged(rng.randrange(2 * partitions, 6 * partitions), timeout=300)
+            self.lose_power()
+            self.restart(timeout=300)
+        load.stop(timeout=300)
+        self.assertEqual(load.failed, [])
+        compare([load], read_topic(self.cluster.bootstrap, "orders", partitions, timeout=300))
+        text = self.node.tail(1_000_000)
+        self.assertRegex(text, r"journalReplayed .*restoredLogs=[1-9]")
+        self.assertNotRegex(text, r"journalIncomplete|logCorrupt")
+
+
+@unittest.skipIf(VOLATILE_SKIP_REASON, VOLATILE_SKIP_REASON)
+class VolatileCache(unittest.TestCase):
+    def test_a_power_loss_keeps_all_flushed_sectors_and_only_some_unflushed_sectors(self):
+        size, sector = 1 << 20, volatile_drive.SECTOR
+        disk = VolatilePower(os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "disk", "data"))
+        self.addCleanup(disk.unmount)
+        path = os.path.join(disk.directory, "file")
+        with open(path, "wb", buffering=0) as file:
+            file.write(b"f" * 2 * size)
+            os.fsync(file.fileno())
+        # A direct write reaches the drive without a flush. It needs an aligned buffer.
+        with open(os.open(path, os.O_WRONLY | os.O_DIRECT), "wb", buffering=0) as file, mmap.mmap(-1, size) as buffer:
+            buffer.write(b"u" * size)
+            file.write(buffer)
+        disk.lose()
+        disk.restore()
+        with open(path, "rb") as file:
+            self.assertEqual({file.read(sector) for _ in range(size // sector)}, {b"f" * sector, b"u" * sector})
+            self.assertEqual(file.read(), b"f" * size)

@@ -8,7 +8,7 @@ import collections
 import threading
 import time
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 
 def longest_gap(times, since, until):
@@ -202,16 +202,43 @@ def read_all(bootstrap, topic, partition, timeout=30, **settings):
         consumer.close()
 
 
+def read_topic(bootstrap, topic, partitions, timeout):
+    """Returns the result of `read_all` for each partition. One consumer reads them all, which suits a large topic."""
+    settings = {"group.id": "checker", "enable.auto.commit": False, "enable.partition.eof": True}
+    consumer = Consumer({"bootstrap.servers": bootstrap, **settings})
+    try:
+        consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in range(partitions)])
+        records, unfinished = [[] for _ in range(partitions)], set(range(partitions))
+        deadline = time.monotonic() + timeout
+        while unfinished:
+            assert time.monotonic() < deadline, f"{len(unfinished)} partitions were not read within {timeout} s"
+            for message in consumer.consume(1000, 0.5):
+                if message.error() is None:
+                    records[message.partition()].append((message.offset(), message.value()))
+                elif message.error().code() == KafkaError._PARTITION_EOF:
+                    unfinished.discard(message.partition())
+                else:
+                    raise KafkaException(message.error())
+        return records
+    finally:
+        consumer.close()
+
+
 def check(bootstrap, loads, timeout=60, **settings):
     """Compares the acknowledged records with the topic's contents, and raises AssertionError if they differ.
 
     `settings` are extra consumer configs.
     """
+    topic, partitions = loads[0].topic, range(loads[0].partitions)
+    return compare(loads, (read_all(bootstrap, topic, partition, timeout, **settings) for partition in partitions))
+
+
+def compare(loads, contents):
+    """Does the comparison of `check`. `contents` has the (offset, value) pairs of each partition, in order."""
     problems = []
     counts = collections.Counter()
     topic = loads[0].topic
-    for partition in range(loads[0].partitions):
-        records = read_all(bootstrap, topic, partition, timeout, **settings)
+    for partition, records in enumerate(contents):
         by_offset = dict(records)
         again = [after for (before, _), (after, _) in zip(records, records[1:]) if after <= before]
         if again:

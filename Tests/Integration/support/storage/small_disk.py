@@ -31,7 +31,10 @@ class SmallDisk:
         if block_size:
             options += ["-b", str(block_size)]
         subprocess.run([f"mkfs.{file_system}", "-q", *options, self.image], check=True)
-        subprocess.run(["mount", "-o", "loop", self.image, directory], check=True)
+        self.mount()
+
+    def mount(self):
+        subprocess.run(["mount", "-o", "loop", self.image, self.directory], check=True)
 
     def fill(self, leave=0):
         """Fills the file system except for `leave` bytes."""
