@@ -45,7 +45,7 @@ extension ClusterHealthData {
         {
             findings += nodeClockFindings
         }
-        return layoutObstacles(without: stopped) + hiddenTopicObstacles
+        return layoutObstacles(toStopping: node, lostNodes: lostNodes) + hiddenTopicObstacles
             + findings.map { StopObstacle($0.check, reason(for: $0, remaining, stopped)) }
     }
 
@@ -66,14 +66,20 @@ extension ClusterHealthData {
         return [StopObstacle(.topicsUnknown, reason)]
     }
 
-    /// Reports the quorum and the partitions that have too few members without the `stopped` nodes, even if all other
-    /// nodes are healthy.
-    private func layoutObstacles(without stopped: Set<BrokerID>) -> [StopObstacle] {
+    /// Reports the quorum and the partitions that have too few members without `node` and the lost nodes, even if all
+    /// other nodes are healthy.
+    private func layoutObstacles(toStopping node: BrokerID, lostNodes: Set<BrokerID>)
+        -> [StopObstacle]
+    {
+        let stopped = lostNodes.union([node])
+        let others = lostNodes.subtracting([node])
+        let absent =
+            others.isEmpty ? "this node" : "this node and the lost node \(brokerIDList(others))"
         var obstacles: [StopObstacle] = []
         if let quorum = quorum.described,
             quorum.voters.count(where: { !stopped.contains($0.id) }) < quorum.majority
         {
-            let reason = "A quorum of \(quorum.voters.count) has no majority without this node."
+            let reason = "A quorum of \(quorum.voters.count) has no majority without \(absent)."
             obstacles.append(StopObstacle(.quorumSize, reason, isPermanent: true))
         }
         let names = partitions.filter { partition in
@@ -81,7 +87,7 @@ extension ClusterHealthData {
         }.map(\.name).sorted()
         guard !names.isEmpty else { return obstacles }
         let reason =
-            "\(counted(names.count, "partition")) cannot accept acks=all writes without this node: "
+            "\(counted(names.count, "partition")) cannot accept acks=all writes without \(absent): "
             + "\(abbreviatedList(names))."
         return obstacles + [StopObstacle(.replicationFactor, reason, isPermanent: true)]
     }
