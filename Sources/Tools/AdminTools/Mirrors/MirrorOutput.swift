@@ -73,7 +73,7 @@ enum MirrorOutput {
             guard time >= 0 else { return "Stopped topic \(topic.name) before its first cut." }
             return
                 "Stopped topic \(topic.name) with the source's records up to "
-                + "\(TimestampFormat.render(Timestamp(time))) UTC."
+                + "\(Timestamp(time).iso8601)."
         }
     }
 
