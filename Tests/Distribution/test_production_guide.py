@@ -28,6 +28,25 @@ EXAMPLE_VALUES = {
     "https://alerts.example.com": f"http://{SITE}:8000",
 }
 TIMEOUT = 900
+FURTHER_USERS = """
+for user in removed suspended; do
+  create_login $user
+  sed "s/name: shop}/name: $user}/" users/shop.yaml > users/$user.yaml
+done
+admin apply --secrets-dir secrets -f users
+"""
+# The restore must undo the record and the topic, and must keep the changes of access, which follow the page's table.
+CHANGES_AFTER_THE_RESTORE_POINT = """
+echo mistake | admin console-producer --topic orders
+sed s/orders/later/ topics/orders.yaml > topics/later.yaml
+cp shop.properties leaked.properties
+rm secrets/shop/password; create_login shop
+admin apply --secrets-dir secrets -f users/shop.yaml --reset-passwords
+sed -i 's/Read, Write/Read/' users/shop.yaml
+sed -i /authentication/d users/suspended.yaml
+rm -r users/removed.yaml secrets/removed
+admin apply --secrets-dir secrets -f topics -f users --prune users:removed --yes
+"""
 
 
 def output_of(*command):
@@ -185,6 +204,10 @@ class ProductionGuide(unittest.TestCase):
             self.fail(f"{script}\nexited {code}:\n{output[-6000:]}\n{self.run_as_user(logs, '')[1]}")
         return output
 
+    def paste(self, script):
+        """Runs a script as a reader does, in a shell that continues after an error."""
+        return self.run_as_user(f"source ~/cluster/shell.sh\n{script}", "")
+
     def play(self, heading, after_first_block="", **options):
         """Runs the commands of a section, and checks the output that the page shows, except for its numbers."""
         (first, *rest), expected = self.unplayed.pop(heading)
@@ -209,14 +232,25 @@ class ProductionGuide(unittest.TestCase):
         self.add_the_backup_and_the_monitoring()
         self.upgrade()
         self.restore()
+        self.restore_again_from_the_old_location()
         self.assertEqual(self.unplayed, {})
 
     def build_the_cluster(self):
         self.play("Prepare your shell", prelude="")
         for heading in "Install the package", "Create the certificates and passwords", "Configure the nodes":
             self.play(heading)
+        self.make_a_mistake_in_the_first_start()
         self.play("Start the cluster")
         self.play("Add an application")
+        self.shell(FURTHER_USERS)
+
+    def make_a_mistake_in_the_first_start(self):
+        self.shell("on 2 'echo process.roles=typo >> /etc/martlet/server.properties'")
+        code, output = self.paste(self.unplayed["Start the cluster"][0][0])
+        self.assertNotEqual(code, 0, output)
+        self.assertEqual(self.service_processes()[1:], ["0", "0"], output)
+        self.shell("on 2 'sed -i /=typo/d /etc/martlet/server.properties'")
+        self.shell("on 1 'systemctl stop martlet; mv /var/lib/martlet/data{,.unused}'")
 
     def check_the_access_control(self):
         denied = self.shell("martlet topics --command-config shop.properties --create --topic other || true")
@@ -247,23 +281,35 @@ class ProductionGuide(unittest.TestCase):
         before = self.service_processes()
         output = self.play("Upgrade under load", "until grep -q send_success produced.json; do sleep 1; done")
         self.assertRegex(output, r"acknowledged: [1-9]\d+, failed: 0, lost: 0\n")
+        self.assertNotRegex(output, "will not return|DATA LOSS")
         self.assertEqual([old == new for old, new in zip(before, self.service_processes(), strict=True)], [False] * 3)
 
     def restore(self):
-        # A reader pastes the commands into a shell that continues after an error.
         procedure, running = self.unplayed["Restore the cluster"][0][1], self.service_processes()
         for choice in "", "time=yesterday", "time=2001-01-01T00:00:00Z":
-            code, output = self.run_as_user(f"source ~/cluster/shell.sh\n{choice}\n{procedure}", "")
+            code, output = self.paste(f"{choice}\n{procedure}")
             self.assertNotEqual(code, 0, output)
             self.assertEqual(self.service_processes(), running, output)
 
-        self.shell(
-            "create_login former; sed 's/name: shop}/name: former}/' users/shop.yaml > former.yaml\n"
-            "admin apply --secrets-dir secrets -f former.yaml; admin apply -f users --prune users:former --yes"
-        )
-        self.play("Restore the cluster", "echo mistake | admin console-producer --topic orders")
-        self.assertNotIn("former", self.shell("admin configs --describe --entity-type users"))
+        self.play("Restore the cluster", "echo $time > restored-time\n" + CHANGES_AFTER_THE_RESTORE_POINT)
+        self.assertIn("User:removed", self.shell("admin acls --list"))
+        for login in "removed", "suspended", "leaked":
+            self.assertIn(
+                "invalid credentials", self.shell(f"! martlet topics --list --command-config {login}.properties")
+            )
+        write = "echo denied | martlet console-producer --topic orders --command-config shop.properties"
+        self.assertIn("AUTHORIZATION_FAILED", self.shell(f"! {write}"))
+        self.assertIn("applied: create topic later", self.shell("admin apply -f topics"))
         metrics = self.shell("for n in 1 2 3; do curl --silent kafka-$n:9404/metrics; done")
         self.assertEqual(re.findall(r"(?m)^\w+_uncleanleaderelections_total (\S+)", metrics), ["0"] * 3)
         self.assertEqual(self.consume_orders(), "first order\n")
         wait_for("a complete checklist", lambda: self.gaps() == [])
+
+    def restore_again_from_the_old_location(self):
+        self.shell(
+            "sed -i '/^BACKUP_URL=/s/-[0-9T]*$//' backup.env\n"
+            "for n in 1 2 3; do put $n /etc/martlet/backup.env < backup.env; done\n"
+            f"time=$(cat restored-time)\n{sections()['Restore the cluster'][0][1]}"
+        )
+        self.assertNotIn("later", self.shell("admin topics --list"))
+        self.assertEqual(self.consume_orders(), "first order\n")
