@@ -15,9 +15,8 @@ extension MirrorCommand {
     /// How long a failover waits for all partition leaders to report their progress, and how often it queries them.
     private static let leaderTimeout = Duration.seconds(10)
     private static let leaderBackoff = Duration.milliseconds(200)
-    /// How long a failover waits for the source's first response to a new leader, if the failover would otherwise be
-    /// incomplete.
-    private static let firstResponseTimeout = Duration.seconds(3)
+    /// How long a failover waits for a response of the source that decides whether a topic is caught up.
+    private static let responseTimeout = Duration.seconds(3)
 
     /// Waits a limited time for the progress reports of the partition leaders, and then begins the failover. A
     /// partition without a report ends at its cut.
@@ -27,6 +26,7 @@ extension MirrorCommand {
         }
         let query = ClusterMirrorQuery(
             mirrorName: name, includesTransactions: true, includesTimestampSpans: true)
+        let queriedAfter = context.loop.now - start
         manager.queryProgress(query) { [self] progress in
             let makePlan = { [self] (planner: MirrorPlanner) throws(MirrorError) -> FailoverPlan in
                 FailoverPlan(
@@ -36,15 +36,19 @@ extension MirrorCommand {
             attempt { () throws(MirrorError) in
                 let (loop, plan) = (context.loop, try makePlan(planner()))
                 let waited = loop.now - start
+                // A backlog is harmless only if the source has responded since the command began.
+                let awaitsSource =
+                    plan.hasStartingCopy
+                    || plan.silenceDuringBacklog.map { $0 >= queriedAfter } == true
                 if plan.unreportedPartition != nil && waited < Self.leaderTimeout
-                    || plan.hasStartingCopy && waited < Self.firstResponseTimeout
+                    || awaitsSource && waited < Self.responseTimeout
                 {
                     loop.scheduleTimer(at: loop.now + Self.leaderBackoff) { [self] in
                         attempt { () throws(MirrorError) in try stop(since: start) }
                     }
                     return
                 }
-                let lastStep: () -> Void = { [self] in confirmWithSource(plan.unconfirmedTopics) }
+                let lastStep: () -> Void = { [self] in confirmWithSource(plan) }
                 submit(lastStep: lastStep) { [self] () throws(MirrorError) in
                     let planner = try planner()
                     return try stop(makePlan(planner), planner)
@@ -65,10 +69,13 @@ extension MirrorCommand {
         return planner.stop(plan, for: command)
     }
 
-    /// Finishes the command. The failover is unverified unless the source responds, and has no record beyond the
-    /// earlier failover of one of `topics`.
-    private func confirmWithSource(_ topics: [MirroredTopic]) {
-        guard let first = topics.first else { return finish() }
+    /// Finishes the command. If the copy cannot show that a topic lacks nothing, the failover is unverified unless the
+    /// source responds and has no later record. A source that was only silent may also refuse the connection.
+    private func confirmWithSource(_ plan: FailoverPlan) {
+        let unconfirmed = plan.unconfirmedTopics
+        let silent = plan.topicsOfSilentSource
+        let topics = silent.isEmpty ? unconfirmed : silent
+        guard let first = unconfirmed.first ?? silent.first else { return finish() }
         let conclude = { [self] (uncertainty: String?) in
             if let uncertainty {
                 result.uncertainties.append(uncertainty.truncated(toBytes: 2_000))
@@ -76,8 +83,12 @@ extension MirrorCommand {
             finish()
         }
         let unreadable = { (cause: BackupError?) in
+            let since =
+                unconfirmed.isEmpty
+                ? "the mirror lost contact with the source, which may still be running"
+                : "an earlier failover"
             conclude(
-                "Topic \(first.name) has not been copied since an earlier failover, and lacks any records that the "
+                "Topic \(first.name) has not been copied since \(since). The topic lacks any records that the "
                     + "source has received since then. \(cause?.description ?? "")")
         }
         attempt { () throws(MirrorError) in
@@ -85,10 +96,16 @@ extension MirrorCommand {
             let client = try makeSource(definition, name).makeClient()
             self.client = client
             client.topology(ofCluster: definition.sourceClusterID) { found in
-                guard let topology = found.value else { return unreadable(found.error) }
+                guard let topology = found.value else {
+                    // Only a refusal shows that the link works and that the source has stopped. A failed link can also
+                    // cause a missing route or an unknown host name.
+                    let isRefused = found.error?.description.contains("refused") == true
+                    return isRefused && unconfirmed.isEmpty
+                        ? conclude(nil) : unreadable(found.error)
+                }
                 // A cancelled alignment is no failover, and leaves the topic's ownership with the source.
                 let failedOver = topics.filter {
-                    $0.state.failoverEpoch >= 0
+                    ($0.state.failoverEpoch >= 0 || !$0.state.phase.isDetached)
                         && !$0.state.partitions.contains(where: \.keepsOwnRecords)
                 }
                 let kept = Self.failoverEnds(of: failedOver, in: topology)
@@ -97,7 +114,7 @@ extension MirrorCommand {
                     let behind = kept.first { ends.values[$0.0]?.rawValue ?? 0 > $0.1 }
                     conclude(
                         behind.map {
-                            "The source has records from offset \($0.1) on in \($0.0) that an earlier failover has "
+                            "The source has records from offset \($0.1) on in \($0.0) that the failover has "
                                 + "not kept. To copy them, mirror the topic again with --start."
                         })
                 }

@@ -1,5 +1,6 @@
 """The exit code of a failover after the loss of the source, which depends on when each topic last caught up."""
 
+import os
 import time
 
 from support.storage.backups import LIMIT
@@ -37,6 +38,22 @@ class Completeness(MirrorTestCase):
         self.destination.nodes[1].terminate()
         self.destination.start(LIMIT)
         self.assertIn("has not been copied since an earlier failover", self.mirror.error_of(*STOP))
+
+    def test_a_failover_is_unverified_if_the_connections_to_the_source_have_timed_out_for_long(self):
+        self.source.nodes[1].pause()
+        self.addCleanup(self.source.nodes[1].resume)
+        self.until("an old copy", lambda: self.mirror.topic("orders")["partitions"][0]["lagMs"] > 7_000)
+        for _ in range(2):
+            self.assertRegex(self.mirror.error_of(*STOP), "Unverified: .* may still be running")
+
+    def test_a_failover_is_incomplete_if_the_source_is_lost_just_after_it_has_reported_further_records(self):
+        with open(self.mirror.file, "a") as file:
+            file.write("mirror.replication.throttled.rate=100000\n")
+        self.mirror.tool("--alter", "--mirror-config", self.mirror.file)
+        write(self.source, "orders", [os.urandom(50_000) for _ in range(40)])
+        self.until("a backlog", lambda: self.mirror.topic("orders")["partitions"][0]["lag"])
+        self.source.nodes[1].kill()
+        self.assertIn("last caught up with the source at", self.mirror.error_of(*STOP))
 
     def test_a_failover_is_incomplete_if_the_source_was_lost_while_the_destination_was_down(self):
         self.destination.nodes[1].terminate()

@@ -3,8 +3,8 @@ package import Metadata
 package import Model
 
 /// The check whether the topics of a mirror are *caught up*. A topic is caught up if each of its partitions had all
-/// records of the source at most `lagMax` before the source's last response. The failover of any other topic is
-/// incomplete.
+/// records of the source at most `lagMax` before the source's last response, and if no partition lacks records that a
+/// lost source has reported. The failover of any other topic is incomplete.
 ///
 /// The age of a copy cannot decide this, because an operator may fail over long after the loss of the source. The phase
 /// cannot decide it either, because a topic enters the phase `mirroring` before it has copied anything.
@@ -35,7 +35,17 @@ package struct CatchUpCheck {
         responseTime = times.filter { $0 >= 0 }.max().map { Timestamp($0) }
     }
 
-    private var isSourceLost: Bool { responseTime.map { now - $0 >= Self.silenceMax } ?? true }
+    /// The time since the source's last response, or nil if no running broker has received a response.
+    var sourceSilence: Duration? { responseTime.map { now - $0 } }
+
+    private var isSourceLost: Bool { sourceSilence.map { $0 >= Self.silenceMax } ?? true }
+
+    /// Returns true if a partition of `topic` ends before the source's last reported high watermark.
+    func hasBacklog(_ topic: MirroredTopic) -> Bool {
+        topic.state.partitions.indices.contains { index in
+            progress[topic.id, index].map { $0.sourceEndOffset > $0.logEndOffset } == true
+        }
+    }
 
     /// Returns the value that the coordinator must store in the topic's `wasCaughtUpAtSourceLoss`. Only a leader's
     /// fetch can show the loss, because the coordinator sends few requests to an idle source.
@@ -48,7 +58,7 @@ package struct CatchUpCheck {
     func isCaughtUp(_ topic: MirroredTopic) -> Bool {
         let state = topic.state
         if state.wasCaughtUpAtSourceLoss, isSourceLost { return true }
-        guard let responseTime else { return false }
+        guard let responseTime, !(isSourceLost && hasBacklog(topic)) else { return false }
         return state.partitions.indices.allSatisfy { index in
             guard let report = progress[topic.id, index], report.isLagMeasured else {
                 // A new leader relies on the newest cut. A topic that was paused or started again is not in that cut.

@@ -33,8 +33,19 @@ package struct FailoverPlan {
                     || topic.state.partitions.contains(where: \.keepsOwnRecords))
         }
     }
+    /// The topics that lack nothing only if the source has stopped, because the source has been silent for longer than
+    /// the tolerated lag. A source behind a failed link is equally silent, but still accepts records.
+    package var topicsOfSilentSource: [MirroredTopic] {
+        guard catchUp.sourceSilence.map({ $0 > CatchUpCheck.lagMax }) ?? true else { return [] }
+        return topics.filter {
+            failures[$0.id] == nil && !($0.state.phase.isDetached && $0.state.wasSwitched)
+        }
+    }
     /// True if a topic is not caught up, but may soon be, because one of its leaders has only just begun to copy.
     package private(set) var hasStartingCopy = false
+    /// The time since the source's last response, if a topic with a backlog is caught up only because the source does
+    /// not count as lost yet.
+    package private(set) var silenceDuringBacklog: Duration?
     /// The reason why the failover is incomplete, for each topic that may lack records.
     private(set) var failures: [TopicID: String] = [:]
     private let catchUp: CatchUpCheck
@@ -106,9 +117,9 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        if topic.state.phase.isCopying, !catchUp.isCaughtUp(topic),
-            reports.contains(where: { $0.sourceEndOffset < 0 })
-        {
+        if catchUp.isCaughtUp(topic) {
+            if catchUp.hasBacklog(topic) { silenceDuringBacklog = catchUp.sourceSilence }
+        } else if topic.state.phase.isCopying, !reports.allSatisfy(\.isLagMeasured) {
             hasStartingCopy = true
         }
         if topic.state.hasTransactions || reports.contains(where: { !$0.producers.isEmpty }) {

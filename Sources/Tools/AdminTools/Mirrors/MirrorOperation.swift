@@ -130,7 +130,7 @@ struct MirrorOperation {
         }
         return result.uncertainties.isEmpty
             ? "The topics are writable. Point the clients at this cluster."
-            : "The topics are writable, but the consistency of the failover is unverified."
+            : "The topics are writable, but the failover is unverified."
     }
 
     private func finishSwitch(_ result: ClusterMirrorResult) async throws(ToolFailure) -> Int32 {

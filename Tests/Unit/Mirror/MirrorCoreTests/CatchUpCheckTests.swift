@@ -20,9 +20,10 @@ struct CatchUpCheckTests {
     /// Returns the progress that the coordinator and the leader of `orders-0` report. A nil time was not observed.
     private func progress(
         caughtUp: Int64? = nil, leaderResponse: Int64? = nil, coordinatorResponse: Int64? = nil,
-        isOffline: Bool = false
+        isOffline: Bool = false, sourceEnd: Int64 = -1
     ) -> MirrorProgress {
         let leader = ClusterMirrorReport.Partition(
+            logEndOffset: 10, highWatermark: 10, sourceEndOffset: sourceEnd,
             lagMs: Self.now - (caughtUp ?? 0), isLagMeasured: caughtUp != nil,
             sourceSilenceMs: leaderResponse.map { Self.now - $0 } ?? -1, isSourceOffline: isOffline)
         let coordinator = ClusterMirrorReport(
@@ -70,6 +71,36 @@ struct CatchUpCheckTests {
             caughtUp: 2_000, leaderResponse: response, coordinatorResponse: Self.now,
             isOffline: true)
         #expect(try isComplete(offline) == expected)
+    }
+
+    @Test(arguments: [(Int64(10), true), (11, false)])
+    func `a failover is incomplete if the copy lacks a record that the lost source has reported`(
+        sourceEnd: Int64, expected: Bool
+    ) throws {
+        let lost = progress(caughtUp: 2_000, leaderResponse: 2_100, sourceEnd: sourceEnd)
+        #expect(try isComplete(lost) == expected)
+    }
+
+    @Test func `a short backlog is tolerated while the source responds`() throws {
+        let busy = progress(
+            caughtUp: Self.now - 1_000, leaderResponse: Self.now - 30, sourceEnd: 11)
+        #expect(try isComplete(busy))
+        #expect(try plan(busy).silenceDuringBacklog == .milliseconds(30))
+    }
+
+    @Test func `a failover waits for a new leader that has not reached the end of a busy source`()
+        throws
+    {
+        #expect(try plan(progress(leaderResponse: Self.now, sourceEnd: 11)).hasStartingCopy)
+    }
+
+    @Test(arguments: [(Int64(5_000), 0), (5_001, 1)])
+    func `a failover queries a source that has been silent for more than five seconds`(
+        silence: Int64, expected: Int
+    ) throws {
+        let time = Self.now - silence
+        let plan = try plan(progress(caughtUp: time, leaderResponse: time))
+        #expect(plan.topicsOfSilentSource.count == expected)
     }
 
     @Test mutating func `a resumed topic is incomplete until it has caught up again`() throws {
