@@ -480,8 +480,7 @@ class Permissions(RemedyCase):
 
     @ends("quorum-unknown", "broker-unknown", "topics-unknown")
     def test_the_named_permissions_let_a_user_observe_the_whole_cluster(self):
-        # The tools examine only the topics that the user may describe.
-        self.allow("Describe", "--topic", "ledger")
+        self.allow("Describe", "--topic", "*")
         self.user = "bob"
         self.follow(
             "Describe permission on the cluster",
@@ -493,4 +492,11 @@ class Permissions(RemedyCase):
             "DescribeConfigs permission on the cluster and the topics",
             "topics-unknown",
             by=lambda: self.allow("DescribeConfigs", "--cluster", "--topic", "*"),
+        )
+        denial = "--deny-principal", "User:bob", "--operation", "Describe", "--topic", "ledger"
+        self.cluster.tool("acls", "--add", *denial)
+        self.follow(
+            "Describe permission on all topics",
+            "topics-unknown",
+            by=lambda: self.cluster.tool("acls", "--remove", "--force", *denial),
         )

@@ -20,6 +20,9 @@ package struct ClusterInspector: Sendable {
     /// The timeout for a fenced broker, which is expected not to respond.
     private static let fencedTimeout = Duration.seconds(1)
 
+    /// How often the inspector repeats its requests if the listing has fewer topics than the brokers report.
+    private static let listingRepetitionsMax = 2
+
     private let client: ClientConfiguration
     private let runtime: ClientRuntime
 
@@ -47,11 +50,16 @@ package struct ClusterInspector: Sendable {
         return await withDeadline(deadline) {
             let start = SystemClock.monotonic()
             var snapshot = await addingDetails(to: probed, since: start)
-            // A slow link needs more time than a node waits for its link probes. Repeat all requests, so that the other
-            // details are as recent as the links.
-            while snapshot.healthData.hasUnverifiedLinks,
-                SystemClock.monotonic() < start + (deadline - start) / 3
-            {
+            // A slow link needs more time than a node waits for its link probes. A topic that is created or deleted
+            // during the requests appears to be hidden. Repeat all requests, so that all details are equally recent.
+            var repetitions = 0
+            while SystemClock.monotonic() < start + (deadline - start) / 3 {
+                let data = snapshot.healthData
+                guard
+                    data.hasUnverifiedLinks
+                        || data.hiddenTopicCount > 0 && repetitions < Self.listingRepetitionsMax
+                else { break }
+                repetitions += 1
                 do { try await Task.sleep(for: ClusterProbe.confirmationInterval) } catch { break }
                 let next = await addingDetails(to: probed, since: start)
                 if !Task.isCancelled { snapshot = next }

@@ -138,7 +138,28 @@ extension ClusterHealthData {
                     reason: gap, remedies: [.reachController(id)]
                 ).about(broker: id))
         }
-        return findings + unverifiedLinkFindings + unknownConfigFindings + kafkaNodeFindings
+        return findings + hiddenTopicFindings + unverifiedLinkFindings + unknownConfigFindings
+            + kafkaNodeFindings
+    }
+
+    /// The number of topics that the brokers have, but that the listing lacks. A listing omits the topics that the
+    /// principal may not describe. Apache Kafka's brokers report no count, and a fenced broker's count can be stale.
+    package var hiddenTopicCount: Int {
+        guard hasAllTopics, topicsFailure == nil, observingNode == nil else { return 0 }
+        let counts = observedNodes.filter { broker($0.id)?.isFenced == false }
+            .compactMap(\.topicCount)
+        return counts.min().map { max(0, $0 - topics.count) } ?? 0
+    }
+
+    var hiddenTopicFindings: [HealthFinding] {
+        guard hiddenTopicCount > 0 else { return [] }
+        return [
+            HealthFinding(
+                unverified: .topicsUnknown,
+                "\(counted(hiddenTopicCount, "topic")) could not be examined.",
+                reason: "the brokers have more topics than they list for this principal",
+                remedies: [.repeatWithTopicPermission])
+        ]
     }
 
     /// Reports the configs that the health checks could not read.

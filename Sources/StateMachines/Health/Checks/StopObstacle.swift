@@ -45,25 +45,10 @@ extension ClusterHealthData {
         {
             findings += nodeClockFindings
         }
-        return layoutObstacles(toStopping: node, lostNodes: lostNodes) + hiddenTopicObstacles
+        // The node to stop can be the only broker that reports a topic count.
+        if remaining.hiddenTopicCount == 0 { findings += hiddenTopicFindings }
+        return layoutObstacles(toStopping: node, lostNodes: lostNodes)
             + findings.map { StopObstacle($0.check, reason(for: $0, remaining, stopped)) }
-    }
-
-    /// The number of topics that the brokers have, but that the listing lacks. A listing omits the topics that the
-    /// principal may not describe. Apache Kafka's brokers report no count, and a fenced broker's count can be stale.
-    package var hiddenTopicCount: Int {
-        let counts = observedNodes.filter { broker($0.id)?.isFenced == false }
-            .compactMap(\.topicCount)
-        guard topicsFailure == nil, let count = counts.min() else { return 0 }
-        return max(0, count - topics.count)
-    }
-
-    private var hiddenTopicObstacles: [StopObstacle] {
-        guard hiddenTopicCount > 0 else { return [] }
-        let reason =
-            "\(counted(hiddenTopicCount, "topic")) could not be examined. The principal needs the Describe "
-            + "permission on all topics, including the internal topics."
-        return [StopObstacle(.topicsUnknown, reason)]
     }
 
     /// Reports the quorum and the partitions that have too few members without `node` and the lost nodes, even if all

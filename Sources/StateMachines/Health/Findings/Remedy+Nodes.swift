@@ -157,6 +157,10 @@ extension Remedy {
         "repeat the check, with a principal that has the DescribeConfigs permission on the cluster and the topics"
     )
 
+    static let repeatWithTopicPermission = keepingData(
+        "repeat the check, with a principal that has the Describe permission on all topics, including internal topics"
+    )
+
     static let repeatWithGroupPermission = keepingData(
         "repeat the check, with a longer timeout or with a principal that has the Describe permission on the "
             + "groups")

@@ -64,9 +64,7 @@ struct MigrationObserver: Sendable {
         }
         let caughtUp = await caughtUpVoters(since: first)
         // The health data is collected after the wait for the voters, so that it is as recent as possible.
-        var snapshot = try await inspect()
-        // The listing also lacks a topic that was created or deleted during the inspection.
-        if snapshot.healthData.hiddenTopicCount > 0 { snapshot = try await inspect() }
+        let snapshot = try await inspect()
         guard identifiesNodes else {
             return Observation(snapshot: snapshot, caughtUpVoters: caughtUp, implementations: [:])
         }

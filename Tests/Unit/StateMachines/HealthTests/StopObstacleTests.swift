@@ -119,6 +119,15 @@ struct StopObstacleTests {
         }
     }
 
+    @Test func `a hidden topic makes the cluster unverified and forbids every stop`() {
+        var cluster = ClusterHealthData.healthy
+        cluster[node: 1].topicCount = 2
+        #expect(HealthReport(cluster).verdict == .unverified)
+        for id in cluster.nodes.keys {
+            #expect(cluster.obstacles(toStopping: id).map(\.check) == ["topics-unknown"])
+        }
+    }
+
     @Test func `the stale topic count of a fenced broker does not conceal hidden topics`() {
         let found = obstacles {
             $0.fence(1, .reachable)
