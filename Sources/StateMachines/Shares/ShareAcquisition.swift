@@ -24,7 +24,7 @@ public struct LogBatchRange: Equatable, Sendable {
     public let first: Offset
     /// The offset after the last record.
     public let end: Offset
-    /// True if the batch must not be delivered, because it is a transaction marker or part of an aborted transaction.
+    /// True if the batch must not be delivered, because its records are aborted or lost.
     public let isUndeliverable: Bool
 
     public init(_ range: Range<Offset>, isUndeliverable: Bool = false) {

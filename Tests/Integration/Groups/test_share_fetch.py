@@ -6,13 +6,15 @@ import threading
 import time
 import unittest
 
+from confluent_kafka import Producer
+
 from support.clients.raw_client import RawClient
 from support.cluster import Cluster, run
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, UNKNOWN_TOPIC_ID = 0, 3, 42, 100
 NOT_LEADER, TOPIC_DENIED, GROUP_DENIED = 6, 29, 30
 WRONG_STATE, NO_SESSION, WRONG_EPOCH, TOO_MANY_SESSIONS = 121, 122, 123, 133
-ACCEPT, RELEASE, RENEW = 1, 2, 4
+GAP, ACCEPT, RELEASE, RENEW = 0, 1, 2, 4
 
 
 class IsolatedLeader(unittest.TestCase):
@@ -59,6 +61,9 @@ class ShareFetch(unittest.TestCase):
             group_share_max_size=2,
             share_coordinator_state_topic_replication_factor=1,
             share_coordinator_state_topic_min_isr=1,
+            transaction_state_log_num_partitions=1,
+            transaction_state_log_replication_factor=1,
+            transaction_state_log_min_isr=1,
             authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             allow_everyone_if_no_acl_found="true",
         )
@@ -179,6 +184,22 @@ class ShareFetch(unittest.TestCase):
                 found.setdefault(partition, []).extend(some)
             epoch += 1
         return epoch, found
+
+    def test_a_member_acquires_transaction_markers_but_no_aborted_records(self):
+        isolation = "--add-config=share.isolation.level=read_committed"
+        self.tool("configs", "--alter", "--entity-type=groups", f"--entity-name={self.name}", isolation)
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "transactional.id": self.name})
+        producer.init_transactions(60)
+        for end in producer.commit_transaction, producer.abort_transaction, producer.commit_transaction:
+            producer.begin_transaction()
+            producer.produce(self.name, b"value", partition=0)
+            self.assertEqual(producer.flush(60), 0)
+            end(60)
+        epoch, found = self.all("one", 5)
+        # The markers have the odd offsets, and the aborted record has offset 2.
+        self.assertEqual([offset for first, last, _ in found[0] for offset in range(first, last + 1)], [0, 1, 3, 4, 5])
+        acknowledgements = {0: [(0, 1, [ACCEPT, GAP]), (3, 5, [GAP, ACCEPT, GAP])]}
+        self.assertEqual(self.acknowledge("one", epoch, acknowledgements), {0: NONE})
 
     def test_share_session_epoch_is_validated_on_each_request(self):
         self.assertEqual(self.fetch("one", 1)["ErrorCode"], NO_SESSION)

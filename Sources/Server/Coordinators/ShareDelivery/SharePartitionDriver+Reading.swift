@@ -157,7 +157,7 @@ extension SharePartitionDriver {
             while !claim.isFull, let batch = try batches.next() {
                 let range = LogBatchRange(
                     batch.baseOffset..<batch.nextOffset,
-                    isUndeliverable: batch.isControl || aborted.contains(batch.header))
+                    isUndeliverable: aborted.contains(batch.header))
                 if stateMachine?.acquire(range, for: &claim) == true { claimed.bytes(batch.bytes) }
             }
         } catch {
@@ -180,7 +180,7 @@ extension SharePartitionDriver {
                 remainingBatches -= 1
                 let batch = LogBatchRange(
                     header.baseOffset..<header.nextOffset,
-                    isUndeliverable: header.isControl || aborted.contains(header))
+                    isUndeliverable: aborted.contains(header))
                 guard batch.isUndeliverable || run.hasCapacity(for: bytes.count) else { break }
                 if stateMachine?.acquire(batch, for: &claim) == true {
                     run.add(bytes, of: slice, header)
@@ -223,8 +223,10 @@ private struct AbortedRanges {
         }
     }
 
+    /// Returns true for a batch of aborted records. As in Kafka, a member acquires the marker like any other batch, and
+    /// acknowledges its offset as a gap.
     func contains(_ batch: RecordBatchHeader) -> Bool {
-        guard batch.isTransactional, !ranges.isEmpty else { return false }
+        guard batch.isTransactional, !batch.isControl, !ranges.isEmpty else { return false }
         return ranges[batch.producerID]?.contains { $0.contains(batch.baseOffset) } ?? false
     }
 }

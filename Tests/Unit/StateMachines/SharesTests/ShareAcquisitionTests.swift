@@ -85,7 +85,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("c") == ["0-9×2", "10-19×1"])
     }
 
-    @Test func `a share fetch never acquires transaction markers or aborted records`() {
+    @Test func `a share fetch never acquires aborted records`() {
         let fixture = SharePartitionFixture(log: [5])
         fixture.append(5, isUndeliverable: true)
         fixture.append(1, isUndeliverable: true)
@@ -203,7 +203,7 @@ struct ShareAcquisitionTests {
     }
 
     @Test
-    func `the persisted share start offset moves past transaction markers and aborted records`() {
+    func `the persisted share start offset moves past aborted records`() {
         let fixture = SharePartitionFixture(log: [5])
         fixture.fetch("a")
         fixture.acknowledge("a", 0, 4, .accept)

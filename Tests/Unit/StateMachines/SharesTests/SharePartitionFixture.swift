@@ -7,7 +7,7 @@ import TestSupport
 /// immediately.
 final class SharePartitionFixture {
     var partition: SharePartition
-    /// The log's batches in offset order. Undeliverable batches are transaction markers or aborted records.
+    /// The log's batches in offset order. Undeliverable batches have aborted records.
     var log: [LogBatchRange]
     var now = Instant.zero
     /// All share state writes that the partition has started, in order.
