@@ -52,8 +52,8 @@ public final class Authorizer: Sendable {
         )
     }
 
-    /// Creates an authorizer for use until the ACLs are loaded. It allows only super users, and CLUSTER_ACTION if
-    /// `allow.everyone.if.no.acl.found` is set. Without that exception, the quorum that stores the ACLs could not form.
+    /// Creates an authorizer for use until the ACLs are loaded. It allows only super users, even with
+    /// `allow.everyone.if.no.acl.found`, because any request may be denied by an ACL that is not loaded yet.
     public init(beforeAclsLoaded settings: Settings) {
         self.settings = settings
         hasLoadedAcls = false
@@ -80,9 +80,7 @@ public final class Authorizer: Sendable {
         _ kind: AclResourceType, _ name: Identifier
     ) -> Bool {
         guard !isSuperUser(principal) else { return true }
-        guard hasLoadedAcls else {
-            return operation == .clusterAction && settings.allowsEveryoneIfNoAclFound
-        }
+        guard hasLoadedAcls else { return false }
         let matching = rules(kind, name)
         var isAllowed = false
         for rules in matching {

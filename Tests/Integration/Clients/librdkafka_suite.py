@@ -14,6 +14,7 @@ import sys
 
 from support import ROOT
 from support.cluster import BINARY, Cluster, run
+from support.security.logins import OPEN_AUTHORIZER
 
 ARCHIVE = "deb-src http://deb.debian.org/debian bookworm main\n"
 JARS = os.path.join(ROOT, ".venv", "java", "*.jar")
@@ -140,8 +141,7 @@ def main():
         num_partitions=4,
         auto_create_topics_enable="true",
         replica_selector_class="org.apache.kafka.common.replica.RackAwareReplicaSelector",
-        authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        allow_everyone_if_no_acl_found="true",
+        **OPEN_AUTHORIZER,
     ) as cluster:
         for number, node in cluster.nodes.items():
             node.properties["broker.rack"] = f"RACK{number}"

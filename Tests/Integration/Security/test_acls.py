@@ -5,16 +5,14 @@ import time
 from support.clients.group_case import RECORDS, GroupCase
 from support.clients.raw_client import RawClient
 from support.cluster import run
+from support.security.logins import OPEN_AUTHORIZER
 
 # The principal of clients on a plaintext listener.
 ANONYMOUS = "User:ANONYMOUS"
 
 
 class Acls(GroupCase):
-    PROPERTIES = GroupCase.PROPERTIES | {
-        "authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "allow_everyone_if_no_acl_found": "true",
-    }
+    PROPERTIES = GroupCase.PROPERTIES | OPEN_AUTHORIZER
 
     def tool(self, *arguments, check=True):
         return run("acls", "--bootstrap-server", self.cluster.bootstrap, *arguments, check=check)

@@ -10,10 +10,10 @@ import time
 import unittest
 
 from support.clients.raw_client import RawClient, frame, until
-from support.cluster import Cluster, run
+from support.cluster import Cluster, port_is_free, run
 from support.security.certificates import encrypt
 from support.security.identity_provider import ALLOWED, IdentityProvider
-from support.security.logins import PASSWORDS, LoginCluster, TokenIssuer, sasl_exchange
+from support.security.logins import NODE, PASSWORDS, LoginCluster, TokenIssuer, sasl_exchange
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 CLUSTER_AUTHORIZATION_FAILED, SASL_AUTHENTICATION_FAILED, GROUP_MAX_SIZE_REACHED = 31, 58, 81
@@ -153,6 +153,31 @@ class Authorization(SettingsCase):
         self.assertNotEqual(error(), CLUSTER_AUTHORIZATION_FAILED)
         cluster.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", "All", "--cluster")
         until(lambda: error() == CLUSTER_AUTHORIZATION_FAILED, "the ACL applies")
+
+    def test_an_open_controller_accepts_only_super_users_until_it_has_loaded_the_acls(self):
+        cluster = LoginCluster(2, **AUTHORIZER, allow_everyone_if_no_acl_found="true", super_users="User:node")
+        self.enterContext(cluster).format()
+        cluster.nodes[1].start()
+        until(lambda: responds(cluster.controller_port(1)), "the controller responds")
+
+        def vote_error(*login):
+            client = self.connect(cluster.controller_port(1))
+            client.log_in(*login)
+            return client.call("Vote", 0, ClusterId=None, Topics=[])["ErrorCode"]
+
+        self.assertEqual(vote_error("ann", PASSWORDS["ann"]), CLUSTER_AUTHORIZATION_FAILED)
+        self.assertNotEqual(vote_error(*NODE), CLUSTER_AUTHORIZATION_FAILED)
+        cluster.nodes[2].start()
+        until(lambda: vote_error("ann", PASSWORDS["ann"]) != CLUSTER_AUTHORIZATION_FAILED, "the ACLs are loaded")
+
+    def test_a_node_whose_certificate_is_not_a_super_user_starts_with_a_warning(self):
+        cluster = self.enterContext(Cluster(1, **AUTHORIZER, super_users="User:ann"))
+        encrypt(cluster)
+        cluster.format()
+        cluster.nodes[1].start()
+        warning = "super.users does not include User:CN=node-1,O=Example"
+        until(lambda: warning in cluster.nodes[1].tail(200), "the node logs the warning")
+        until(lambda: not port_is_free(cluster.controller_port(1)), "the controller listens")
 
     def test_a_broker_that_is_not_a_super_user_works_with_an_acl_for_cluster_action(self):
         cluster = self.enterContext(LoginCluster(2, **AUTHORIZER, super_users="User:node;User:ann"))

@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 
 extension NodeConfiguration.NodeConfigurationParser {
     /// Validates the constraints between settings that are each valid individually.
@@ -118,7 +118,6 @@ extension NodeConfiguration.NodeConfigurationParser {
             reject("authorizer.class.name", allowed: NodeConfiguration.standardAuthorizer)
             return
         }
-        let isOpen = settings.flag("allow.everyone.if.no.acl.found")
         let superUsers = NodeConfiguration.principals(in: settings.text("super.users") ?? "")
         if let wrong = superUsers.first(where: { !$0.utf8.contains(UInt8(ascii: ":")) }) {
             reject(
@@ -126,15 +125,10 @@ extension NodeConfiguration.NodeConfigurationParser {
             )
             return
         }
-        guard !isOpen else { return }
-        for (listener, principal) in nodePrincipals where !superUsers.contains(principal) {
-            warn(
-                "super.users",
-                "does not include \(principal), the principal that this node uses on the listener \(listener). "
-                    + "Other nodes reject its requests unless an ACL grants it ClusterAction. Controllers must "
-                    + "be super users, because they connect before they have loaded the ACLs.")
-            return
+        let warnings = nodePrincipals.compactMap {
+            settings.superUserWarning(for: $0.principal, on: $0.listener)
         }
+        if let warning = warnings.first { warn("super.users", warning) }
     }
 
     /// This node's principal on each inter-node listener. A listener is omitted if the principal cannot be derived from
@@ -183,5 +177,26 @@ extension NodeConfiguration.NodeConfigurationParser {
         {
             reject(name, allowed: "unset, because custom principal builders are not supported")
         }
+    }
+}
+
+extension BrokerSettings {
+    /// Returns the warning about `super.users` if other nodes may reject this node, which uses `principal` on an
+    /// inter-node listener. Returns nil if the node is a super user or need not be one.
+    public func superUserWarning(for principal: Identifier, on listener: String) -> String? {
+        let superUsers = NodeConfiguration.principals(in: text("super.users") ?? "")
+        guard hasAuthorizer, !superUsers.contains(principal) else { return nil }
+        let omission =
+            "does not include \(principal), the principal that this node uses on the listener \(listener). "
+        if list("process.roles").contains("controller"),
+            list("controller.quorum.voters").count != 1,
+            list("controller.listener.names").first?.uppercased() == listener
+        {
+            return omission
+                + "A quorum of several controllers cannot form, because a controller accepts only super users "
+                + "until it has loaded the ACLs. Add the principal on every controller."
+        }
+        guard !flag("allow.everyone.if.no.acl.found") else { return nil }
+        return omission + "Other nodes reject its requests unless an ACL grants it ClusterAction."
     }
 }

@@ -56,7 +56,7 @@ public final class NodeSecurity: Sendable {
         self.acceptances = acceptances
         self.mappings = mappings
         self.log = log
-        try checkNodeIsSuperUser()
+        if previous == nil { checkCertificatePrincipals() }
     }
 
     private static func logIgnored(
@@ -84,23 +84,17 @@ public final class NodeSecurity: Sendable {
         return mappings[listener]?.name(for: subject).map { "User:\($0)" }
     }
 
-    /// Fails startup if the node's own principal is not a super user. Nodes would otherwise deny each other's requests,
-    /// and the cluster would fail to form without a clear error.
-    private func checkNodeIsSuperUser() throws(StartError) {
-        guard let authorization = configuration.authorization,
-            !authorization.allowsEveryoneIfNoAclFound
-        else { return }
-        for listener in [configuration.interBrokerListener] + configuration.controllerListenerNames
-        {
+    /// Logs a warning if `super.users` lacks the principal of the node's certificate. The configuration checks the
+    /// node's other principals itself, but does not read certificates.
+    private func checkCertificatePrincipals() {
+        for listener in configuration.nodeListeners {
             guard configuration.securityProtocols[listener] == .ssl,
                 let subject = contexts[listener]?.subject,
                 configuration.settings.text("ssl.client.auth", of: listener) != "none",
                 let own = principal(ofSubject: subject, by: listener),
-                !authorization.superUsers.contains(own)
+                let warning = configuration.settings.superUserWarning(for: own, on: listener)
             else { continue }
-            throw StartError(
-                "super.users must include \(own), this node's principal on the listener "
-                    + "\(listener). Add it, or set allow.everyone.if.no.acl.found=true.")
+            log.warn("configuration", ["listener": listener, "warning": "super.users \(warning)"])
         }
     }
 

@@ -3,6 +3,7 @@
 from support.clients.group_case import GroupCase
 from support.clients.raw_client import RawClient
 from support.cluster import run
+from support.security.logins import OPEN_AUTHORIZER
 
 NONE, LOADING, NOT_AVAILABLE, NOT_COORDINATOR, UNSUPPORTED_VERSION = 0, 14, 15, 16, 35
 TOPIC_DENIED, GROUP_DENIED, NOT_FOUND = 29, 30, 69
@@ -10,10 +11,7 @@ ANONYMOUS = "User:ANONYMOUS"
 
 
 class RawRequestCase(GroupCase):
-    PROPERTIES = GroupCase.PROPERTIES | {
-        "authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "allow_everyone_if_no_acl_found": "true",
-    }
+    PROPERTIES = GroupCase.PROPERTIES | OPEN_AUTHORIZER
 
     def setUp(self):
         self.name = self.id().split(".")[-1].replace("test_", "")

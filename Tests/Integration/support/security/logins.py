@@ -30,6 +30,19 @@ def scram(user, password, *more):
     return plain(user, password, *more).replace("plain.PlainLoginModule", "scram.ScramLoginModule")
 
 
+# The settings of a cluster whose anonymous clients may access every resource without ACLs. The nodes log in to the
+# controllers as a super user, because a quorum cannot form otherwise.
+OPEN_AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found": "true",
+    "super.users": f"User:{NODE[0]}",
+    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+    "sasl.mechanism.controller.protocol": "PLAIN",
+    "listener.name.controller.sasl.enabled.mechanisms": "PLAIN",
+    "listener.name.controller.plain.sasl.jaas.config": plain(*NODE, f'user_{NODE[0]}="{NODE[1]}"'),
+}
+
+
 def in_base64(data):
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 

@@ -25,6 +25,11 @@ SETTINGS = {
 }
 
 
+def cluster_settings(nodes):
+    """Returns the settings of a cluster of this size. Several controllers form a quorum only as super users."""
+    return SETTINGS if nodes == 1 else {**SETTINGS, "super.users": "User:ANONYMOUS"}
+
+
 def read(cluster, topic, partition=0, records_max=None):
     """Returns the committed records of a partition as (offset, key, value). Fails if a transaction stays open.
 
@@ -229,7 +234,7 @@ class OneBroker(BackupTestCase):
     def cluster(self, nodes):
         """Returns a new cluster. A restored cluster has other ports than the source cluster."""
         port_base = PORT_BASE + (10 if hasattr(self, "source") else 0)
-        return self.enterContext(Cluster(nodes, port_base, **SETTINGS))
+        return self.enterContext(Cluster(nodes, port_base, **cluster_settings(nodes)))
 
     def admin(self, tool, *arguments, cluster=None):
         return self.tool(tool, "--bootstrap-server", (cluster or self.source).bootstrap, *arguments).stdout

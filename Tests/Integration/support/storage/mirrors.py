@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient
 
 from support.cluster import BINARY, PORT_BASE, Cluster, run
 from support.console.console_data import client_settings
-from support.storage.backups import LIMIT, SETTINGS, BackupTestCase
+from support.storage.backups import LIMIT, BackupTestCase, cluster_settings
 
 MIRROR_SETTINGS = {"mirror.cut.interval.ms": 200, "mirror.metadata.refresh.interval.ms": 500}
 NAMES = (f"mirror-{number}" for number in itertools.count())
@@ -21,7 +21,7 @@ NAMES = (f"mirror-{number}" for number in itertools.count())
 def new_cluster(number, nodes=1, **more):
     """Returns the cluster with this number, which has not been started. Each number has its own ports."""
     replicated = {"transaction.state.log.replication.factor": nodes, "transaction.state.log.min.isr": min(nodes, 2)}
-    return Cluster(nodes, PORT_BASE + 10 * number, **{**SETTINGS, **replicated, **more})
+    return Cluster(nodes, PORT_BASE + 10 * number, **{**cluster_settings(nodes), **replicated, **more})
 
 
 def raw_batches(node, topic, partition=0):

@@ -148,4 +148,20 @@ struct NodeSASLConfigurationTests {
         #expect(try warnedSettings("User:ANONYMOUS") == ["super.users"])
         #expect(try warnedSettings("User:n;User:ANONYMOUS") == [])
     }
+
+    @Test func `allow.everyone.if.no.acl.found does not replace super.users for several voters`()
+        throws
+    {
+        let open = [
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "allow.everyone.if.no.acl.found=true",
+        ]
+        let voters = "controller.quorum.voters=1@localhost:9093,2@other:9093,3@third:9093"
+        func warnedSettings(_ more: [String]) throws -> [String] {
+            try parse(open + more).get().warnings.map(\.name).filter { $0 == "super.users" }
+        }
+        #expect(try warnedSettings([]) == [])
+        #expect(try warnedSettings([voters]) == ["super.users"])
+        #expect(try warnedSettings([voters, "super.users=User:ANONYMOUS"]) == [])
+    }
 }

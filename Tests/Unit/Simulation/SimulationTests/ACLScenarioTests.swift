@@ -51,6 +51,17 @@ struct ACLScenarioTests {
         "allow.everyone.if.no.acl.found=true", "super.users=User:root",
     ]
 
+    /// The additional settings of combined nodes. The voters log in as the super user, because they could not form a
+    /// quorum otherwise. Anonymous clients reach a controller through the listener OPEN.
+    private static let loginSettings = [
+        "listeners=PLAINTEXT://:9092,CONTROLLER://:9093,OPEN://:9094",
+        "controller.listener.names=CONTROLLER,OPEN",
+        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,OPEN:PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
+        "listener.name.controller.plain.sasl.jaas.config="
+            + #"Plain required username="root" password="secret" user_root="secret";"#,
+    ]
+
     /// Creates a topic with an ACL that denies its deletion to all principals, and returns the topic id.
     private func makeTopic(_ name: Identifier, in cluster: SimulatedCluster) throws -> UUID {
         var topic = CreateTopicsRequest.CreatableTopic()
@@ -109,7 +120,8 @@ struct ACLScenarioTests {
         seed: UInt64, plan: ClusterSpec
     ) throws {
         var plan = plan
-        plan.settings = Self.settings
+        let isCombined = plan.members.allSatisfy { $0.role == .combined }
+        plan.settings = Self.settings + (isCombined ? Self.loginSettings : [])
         let cluster = SimulatedCluster(seed: 700 + seed, plan)
         cluster.start()
         #expect(cluster.waitUntilAllServing(within: .seconds(5)))
@@ -117,7 +129,7 @@ struct ACLScenarioTests {
         for node in cluster.nodes { node.kill() }
         for node in cluster.nodes { node.start() }
         let callers = cluster.nodes.filter(\.role.isController).map {
-            TestClient(cluster.makeClient(), to: $0, port: 9093)
+            TestClient(cluster.makeClient(), to: $0, port: isCombined ? 9094 : 9093)
         }
         var errorCounts: [ErrorCode: Int] = [:]
         for _ in 0..<1_000 {
@@ -146,7 +158,7 @@ struct ACLScenarioTests {
     {
         var plan = ClusterSpec.combined(3)
         plan.settings =
-            Self.settings + [
+            Self.settings + Self.loginSettings + [
                 "log.scrub.interval.ms=1000", "log.flush.offset.checkpoint.interval.ms=1000",
             ]
         let fixture = ScenarioFixture(isLeader ? 711 : 710, plan, segmentBytes: 2_048)

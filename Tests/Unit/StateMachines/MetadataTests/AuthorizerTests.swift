@@ -30,14 +30,10 @@ struct AuthorizerTests {
                 beforeAclsLoaded: .init(
                     superUsers: ["User:root"], allowsEveryoneIfNoAclFound: isOpen))
             #expect(early.allows("User:root", from: here, to: .delete, .topic, "t"))
-            for operation in AclOperation.allCases where operation != .clusterAction {
+            for operation in AclOperation.allCases {
                 #expect(!early.allows(ann, from: here, to: operation, .cluster, "kafka-cluster"))
             }
             #expect(!early.allowsAnyResource(ann, from: here, to: .write, .topic))
-            // The exception is CLUSTER_ACTION: nodes must form a quorum before they can load the ACLs.
-            #expect(
-                early.allows(ann, from: here, to: .clusterAction, .cluster, "kafka-cluster")
-                    == isOpen)
         }
     }
 
