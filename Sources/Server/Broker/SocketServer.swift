@@ -241,7 +241,8 @@ final class SocketServer: ListenerManager {
         }
         options.acceptDelay = { [node] in
             let delay = node.connections.recordAccept(
-                on: context.name, countsForBroker: isLimited, at: acceptor.loop.now)
+                on: context.name, countsForBroker: node.limitsConnections(to: context),
+                at: acceptor.loop.now)
             acceptor.take().context.metrics.network.listener(context.name).acceptThrottled(
                 for: delay)
             return delay

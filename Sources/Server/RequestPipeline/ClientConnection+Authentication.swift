@@ -19,6 +19,8 @@ package struct ClientIdentity {
     package var software = ClientSoftware.unknown
     /// False for a connection that was accepted over the limit (`ProvisionalConnections`).
     var countsTowardsLimit = true
+    /// True if the broker-wide limits have admitted the connection. Its listener can become exempt from them later.
+    var countsTowardsBrokerLimit = false
     /// The connection's place in the node's connection count or in a `PeerReserve`.
     var slot: ConnectionCounter.Slot?
     /// The version of the listener's TLS settings (`TLSAcceptance.generation`) at the time when the listener accepted

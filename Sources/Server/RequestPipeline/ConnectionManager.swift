@@ -29,9 +29,11 @@ package final class ConnectionManager {
 
     /// Applies the connection rate quota and the connection limits to a new connection. Returns the reason to reject
     /// it, or nil if it is admitted and counted. Controller listeners have no quotas.
-    func connectionRejection(ofConnectionFrom address: String, by listener: ListenerContext)
-        -> ConnectionRejection?
-    {
+    ///
+    /// - Parameter isLimited: Whether the broker-wide limits apply in addition to the listener's own limit.
+    private func connectionRejection(
+        ofConnectionFrom address: String, by listener: ListenerContext, isLimited: Bool
+    ) -> ConnectionRejection? {
         if listener.kind == .broker, context.image.hasQuotas,
             let rate = context.image.quota(
                 .connectionCreationRate, address: Identifier(address),
@@ -44,7 +46,7 @@ package final class ConnectionManager {
         }
         let limiter = context.node.connections
         guard limiter.admit(toListener: listener.name) else { return .connectionLimit }
-        if context.node.configuration.limitsConnections(to: listener), !limiter.admit(address) {
+        if isLimited, !limiter.admit(address) {
             limiter.release(fromListener: listener.name)
             return .addressLimit
         }
@@ -57,7 +59,7 @@ package final class ConnectionManager {
         guard connection.identity.countsTowardsLimit else { return }
         let listener = connection.server.listener
         context.node.connections.release(fromListener: listener.name)
-        if context.node.configuration.limitsConnections(to: listener) {
+        if connection.identity.countsTowardsBrokerLimit {
             context.node.connections.release(PeerAddress.host(of: connection.peer))
         }
     }
@@ -107,6 +109,7 @@ package final class ConnectionManager {
             && context.node.world.transport.descriptorPressure >= .rejectingClients
         let address = PeerAddress.host(of: connection.peer)
         let node = context.node
+        let isLimited = node.limitsConnections(to: listener)
         let slot = node.brokerConnections.acquire(
             limit: listener.kind == .broker
                 ? node.connectionsMax : controllerConnectionsMax(isFromNode: false))
@@ -116,11 +119,12 @@ package final class ConnectionManager {
             } else if slot == nil {
                 .memoryLimit
             } else {
-                connectionRejection(ofConnectionFrom: address, by: listener)
+                connectionRejection(ofConnectionFrom: address, by: listener, isLimited: isLimited)
             }
         guard let rejection = cause else {
             let handler = makeHandler()
             handler.identity.slot = slot
+            handler.identity.countsTowardsBrokerLimit = isLimited
             return handler
         }
         let mayBeNode = mayBeBroker || (listener.kind == .controller && slot == nil)

@@ -252,6 +252,17 @@ class BrokerConfigs(NodeCase):
             )
             self.assertEqual(self.dynamic("")["message.max.bytes"], limit)
 
+    def test_the_inter_broker_listener_is_exempt_from_max_connections_once_a_second_listener_exists(self):
+        earlier = [self.connect() for _ in range(3)]
+        self.assertTrue(all(map(self.is_served, earlier)))
+        self.alter({**self.listener("PLAINTEXT"), "max.connections": "3"})
+        self.eventually(lambda: not self.is_served(self.connect(self.extra)))
+        self.assertTrue(all(map(self.is_served, [self.connect() for _ in range(5)])))
+        # The connections that the limit admitted before the exemption still release their places.
+        for connection in earlier:
+            connection.close()
+        self.eventually(lambda: self.is_served(self.connect(self.extra)))
+
     def test_a_listener_has_its_own_connection_count_and_rate(self):
         self.alter({**self.listener("PLAINTEXT"), "listener.name.extra.max.connections": "1"})
         first = self.connect(self.extra)

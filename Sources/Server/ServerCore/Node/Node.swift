@@ -173,6 +173,11 @@ public final class Node: Sendable {
             boundPorts: boundPorts.withLock { $0 })
     }
 
+    /// Like `NodeConfiguration.limitsConnections(to:)`, but includes the listeners that were added at run time.
+    package func limitsConnections(to listener: ListenerContext) -> Bool {
+        dynamicConfig.listenerSettings.configuration.limitsConnections(to: listener)
+    }
+
     public var state: BrokerState {
         get { BrokerState(rawValue: rawState.load(ordering: .acquiring)) ?? .notRunning }
         set { rawState.store(newValue.rawValue, ordering: .releasing) }
