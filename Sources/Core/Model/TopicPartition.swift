@@ -26,15 +26,15 @@ extension Identifier {
     package static let groupOffsetsTopic: Identifier = "__consumer_offsets"
     package static let transactionStateTopic: Identifier = "__transaction_state"
     package static let shareGroupStateTopic: Identifier = "__share_group_state"
+    /// The internal topics in which the coordinators store their state.
+    package static let coordinatorTopicNames: [Identifier] = [
+        .groupOffsetsTopic, .transactionStateTopic, .shareGroupStateTopic,
+    ]
 
     /// Whether this name is that of an internal topic in which brokers look up state by the hash of its key modulo the
     /// partition count. With another count, the brokers would no longer find the stored state.
     package var hasFixedPartitionCount: Bool {
-        [
-            .groupOffsetsTopic, .transactionStateTopic, .shareGroupStateTopic,
-            .remoteLogMetadataTopic,
-        ]
-        .contains(self)
+        Self.coordinatorTopicNames.contains(self) || self == .remoteLogMetadataTopic
     }
 }
 

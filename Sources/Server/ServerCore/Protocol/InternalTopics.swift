@@ -9,6 +9,6 @@ public enum InternalTopics {
     public static func contains(_ name: Identifier) -> Bool {
         // Every Produce request calls this function, and the first byte rules out most names.
         guard name.utf8.first == UInt8(ascii: "_") else { return false }
-        return name == offsets || name == transactions || name == shareState
+        return Identifier.coordinatorTopicNames.contains(name)
     }
 }

@@ -100,9 +100,7 @@ public final class ShardContext {
     }
 
     private func recordCoordinatorTopics() {
-        for name in [
-            InternalTopics.offsets, InternalTopics.transactions, InternalTopics.shareState,
-        ] {
+        for name in Identifier.coordinatorTopicNames {
             guard let topic = image.topic(named: name), topic.partitionCount > 0 else {
                 coordinatorTopics[name] = nil
                 continue

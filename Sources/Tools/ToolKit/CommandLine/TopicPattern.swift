@@ -23,10 +23,3 @@ package struct TopicPattern {
         do { return try regex.wholeMatch(in: name) != nil } catch { return false }
     }
 }
-
-/// The names of Kafka's internal topics.
-enum InternalTopics {
-    static let names: Set<String> = [
-        "__consumer_offsets", "__transaction_state", "__share_group_state",
-    ]
-}
