@@ -231,6 +231,19 @@ struct StreamsGroupTests {
         #expect(two.owned.active.count == 4)
     }
 
+    @Test func `a streams group keeps its offsets when it adopts a changed topology`() throws {
+        let fixture = try fixture(
+            GroupCoordinatorFixture.streamsSettingsWithoutDelay, [("t", 2), ("r", 2), ("c", 2)])
+        var one = FakeStreamsThread("one")
+        var two = FakeStreamsThread("two")
+        fixture.sendHeartbeat(&one)
+        fixture.sendHeartbeat(&one) { $0.epoch = -1 }
+        #expect(fixture.commit("a", MemberIdentity(""), 5) == .offsets([.none]))
+        fixture.sendHeartbeat(&two, running: .counting)
+        #expect(two.error == .none)
+        #expect(fixture.failOver().shard.offsets(of: "a").count == 1)
+    }
+
     @Test func `a member with an older topology epoch receives the stale topology status`() throws {
         let fixture = try fixture()
         var topology = StreamsGroupTopologyValue.simple
