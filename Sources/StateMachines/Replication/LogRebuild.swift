@@ -56,16 +56,17 @@ public struct LogRebuild: Sendable {
     /// would then block all later commits without making any record durable.
     ///
     /// A leader, including an Apache Kafka leader, adds a follower to the ISR after a fetch at or above the high
-    /// watermark. Such a fetch waits for the swap, unless an obstacle prevents the rebuild.
+    /// watermark. Such a fetch waits for the swap, unless an obstacle prevents the rebuild or `isNeededInISR` is true.
     ///
     /// - Parameter damageEnd: The offset after the last damaged record, or zero if no record is damaged.
     /// - Parameter highWatermark: The follower's own high watermark.
+    /// - Parameter isNeededInISR: True if the follower is in the ISR, or must join it so that writes can continue.
     public func admitsFetch(
-        from logEnd: Offset, damageEnd: Offset, highWatermark: Offset, isInSync: Bool
+        from logEnd: Offset, damageEnd: Offset, highWatermark: Offset, isNeededInISR: Bool
     ) -> Bool {
         let committedEnd = max(highWatermark, leaderHighWatermark ?? .zero)
         guard damageEnd <= committedEnd else { return obstacle == .noIntactCopy }
-        return isInSync || obstacle != nil || logEnd < committedEnd
+        return isNeededInISR || obstacle != nil || logEnd < committedEnd
     }
 
     // MARK: Attempts

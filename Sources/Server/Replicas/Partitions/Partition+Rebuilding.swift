@@ -118,11 +118,15 @@ extension Partition {
     var mayFetch: Bool {
         guard let rebuild = lifecycle.rebuild, let cause = rebuildCause, cause != .missedCompaction
         else { return true }
+        // Writes must not wait for a whole rebuild. Unreliable records are the exception, because a leader serves them.
+        let (isr, minInSync) = (assigned.inSyncReplicas, settings.minInSync)
+        let blocksWrites = isr.count < min(minInSync, assigned.replicas.count)
         return rebuild.admitsFetch(
             from: log.logEndOffset,
             damageEnd: log.health.damagedRanges.last?.offsets.upperBound ?? .zero,
             highWatermark: highWatermark,
-            isInSync: assigned.inSyncReplicas.contains(context.nodeID))
+            isNeededInISR: isr.contains(context.nodeID)
+                || blocksWrites && log.loss?.unreliableOffset == nil)
     }
 
     /// The reason why this replica must rebuild its log, or nil if there is no such reason.

@@ -292,6 +292,37 @@ struct DiskCorruptionTests {
         fixture.finish()
     }
 
+    /// One of three replicas is down, so the handover leaves only one member in the ISR. The throttle makes the rebuild
+    /// take much longer than the test waits for writes.
+    @Test func `writes continue during the rebuild of a former leader that the minimum ISR needs`()
+        throws
+    {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.settings = [
+            "log.scrub.interval.ms=1000", "log.flush.offset.checkpoint.interval.ms=1000",
+            "replica.alter.log.dirs.io.max.bytes.per.second=1000",
+        ]
+        let fixture = ScenarioFixture(
+            518, plan, segmentBytes: 2_048, partitionCount: 1, interval: .milliseconds(200))
+        let (time, checker) = (fixture.cluster.time, fixture.cluster.checker)
+        let (leader, partition) = (try fixture.leader(), fixture.topicPartition)
+        time.advance(.seconds(60))
+        let batch = try #require(fixture.closedSegmentBatches(of: leader, atLeast: 1).first)
+        try fixture.followerBroker().kill()
+        try #require(
+            time.advance(atMost: .seconds(20)) { fixture.state(of: partition)?.isr.count == 2 })
+        checker.recordCorruption(of: partition, on: leader.id)
+        #expect(leader.disk.flipBit(3, ofByte: batch.bytes.lowerBound + 30, in: batch.path))
+        try #require(
+            time.advance(atMost: .seconds(10)) { fixture.state(of: partition)?.leader != leader.id }
+        )
+        #expect(fixture.acknowledgesMore(10, within: .seconds(5)))
+        #expect(checker.unrepairedCorruption(of: [partition]) != nil)
+        time.advance(.seconds(120))
+        #expect(checker.unrepairedCorruption(of: [partition]) == nil)
+        fixture.finish()
+    }
+
     /// Each batch is intact on one replica at least, but no replica has an intact log.
     @Test(arguments: [[[0], [1], [2]], [[0, 1], [1, 2], [0, 2]]])
     func `replicas that are damaged at different offsets rebuild each other`(damage: [[Int]]) throws

@@ -17,7 +17,7 @@ struct LogRebuildTests {
         _ rebuild: LogRebuild, from logEnd: Offset, damageEnd: Offset = 0, isInSync: Bool = false
     ) -> Bool {
         rebuild.admitsFetch(
-            from: logEnd, damageEnd: damageEnd, highWatermark: 0, isInSync: isInSync)
+            from: logEnd, damageEnd: damageEnd, highWatermark: 0, isNeededInISR: isInSync)
     }
 
     @Test(
