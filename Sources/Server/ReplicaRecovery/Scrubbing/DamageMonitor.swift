@@ -8,7 +8,7 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The monitor of the damaged ranges of one shard's logs (docs/design/storage.md). It sets each log's `RepairState`,
+/// The monitor of the damaged ranges of one shard's logs (docs/design/storage.md). It detects failed repairs,
 /// reports the ranges, and makes a damaged leader hand its leadership over. A follower rebuilds its log by itself.
 ///
 /// The monitor checks a damaged log every second, which covers every way in which a range can end: a rebuild, a
@@ -112,16 +112,11 @@ final class DamageMonitor {
         }
         watch.ranges = damaged
         watch.paths = Set(damaged.map { partition.log.segmentPath(at: $0.offsets.lowerBound) })
-        let isNewEpoch = watch.leaderEpoch != partition.assigned.leaderEpoch
-        if isNewEpoch {
-            (watch.leaderEpoch, watch.epochStart) = (
-                partition.assigned.leaderEpoch, context.loop.now
-            )
+        if watch.leaderEpoch != partition.assigned.leaderEpoch {
+            watch.leaderEpoch = partition.assigned.leaderEpoch
+            watch.epochStart = context.loop.now
         }
-        guard let cause = failure(of: partition, watch) else {
-            if isNewEpoch { partition.setRepairState(.pending) }
-            return
-        }
+        guard let cause = failure(of: partition, watch) else { return }
         partition.setRepairState(.failed)
         for range in damaged where !watch.unrepaired.contains(range) {
             context.node.log.error(

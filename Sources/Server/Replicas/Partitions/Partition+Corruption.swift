@@ -11,15 +11,15 @@ extension Partition {
     /// Blocks the log's damaged ranges and starts their repair. Call this method when the log may have a new damaged
     /// range, or when the leader has changed.
     package func checkForDamage() {
-        noteDamage()
+        if log.repairState == .unneeded { restartRepair() }
         fetchWatches.recordChange()
         startRebuildIfNeeded()
         replicaManager.corruptionListener?.watchDamagedRanges(of: key)
     }
 
-    func noteDamage() {
-        guard log.repairState == .unneeded, !log.health.damagedRanges.isEmpty else { return }
-        log.repairState = .pending
+    /// Marks the repair as pending if the log has a damaged range.
+    func restartRepair() {
+        if !log.health.damagedRanges.isEmpty { log.repairState = .pending }
     }
 
     /// Blocks reads of `range` until the scrubber has checked it.

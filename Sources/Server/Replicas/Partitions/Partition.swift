@@ -94,7 +94,7 @@ package final class Partition {
         let known = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
         idleHighWatermark = known
         log.highWatermarkAdvanced(to: known)
-        noteDamage()
+        restartRepair()
     }
 
     /// Replaces the log with another log that has the same log end offset.
@@ -142,6 +142,8 @@ package final class Partition {
         }
         let before = assigned
         assigned = state
+        // Each leader epoch retries a failed repair. The new role depends on the repair state (see `committableEnd`).
+        if before.leaderEpoch != state.leaderEpoch { restartRepair() }
         truncationClassifier.stateChanged(from: before, to: state, logEnd: log.logEndOffset)
         prepareRecoveredLog(for: state)
         guard !isOffline else { return }

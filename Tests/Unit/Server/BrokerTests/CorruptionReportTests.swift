@@ -60,16 +60,18 @@ struct CorruptionReportTests {
         #expect(partition.log.repairState == .pending)
     }
 
-    @Test(arguments: [(1, 3), (2, 1)] as [(Int, Offset)])
+    @Test(arguments: [(1, 3), (2, 1)] as [(Int, Offset)], [RepairState.pending, .failed])
     func `a leader does not count damaged uncommitted records while it looks for a successor`(
-        minInSync: Int, expectedEnd: Offset
+        limits: (minInSync: Int, end: Offset), earlierState: RepairState
     ) throws {
+        let (minInSync, expectedEnd) = limits
         let replica = try VirtualReplica(3, ["min.insync.replicas=\(minInSync)"], errors: { _ in })
         let partition = replica.partition
         replica.shard.startCleanerAndScrubber()
         try replica.damageBatch(at: 1)
         replica.lead(by: .none, in: 1)
         partition.idleHighWatermark = 0
+        partition.setRepairState(earlierState)
         replica.lead(by: 1, in: 2)
         replica.loop.run(.seconds(5))
         #expect(partition.leader?.ownAcknowledgedEnd == expectedEnd)
