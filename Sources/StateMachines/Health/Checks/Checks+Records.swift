@@ -32,8 +32,8 @@ extension ClusterHealthData {
         return HealthFinding(
             .warning, .outdatedReplica,
             "Broker \(node.id.rawValue) cannot rebuild \(counted(replicas.count, "replica")) that missed a "
-                + "compaction or cannot be repaired in place. As leader, such a replica can return deleted keys "
-                + "and aborted records.",
+                + "compaction or suffered damage. As leader, such a replica can return deleted keys "
+                + "and aborted records, or fail the reads of its damaged records.",
             evidence: abbreviatedList(replicas.map { "\($0.partition) (\($0.obstacle))" }),
             remedies: [.allowRebuild]
         ).about(partitions: replicas.map(\.partition))
