@@ -151,9 +151,12 @@ public struct SegmentIntegrityScan: Sendable {
         var (start, next) = (point, span?.end ?? end)
         // Only a consecutive span shows which of two overlapping batches has the wrong offsets.
         let search = BatchSearch(file: file, end: next.position)
-        let foundOffset = try search.header(at: position)?.baseOffset
-        let overlaps = span?.epoch == nil && foundOffset ?? expected < expected
-        if overlaps || next.offset <= expected { start = previous }
+        let foundOffset = try search.header(at: position)?.baseOffset ?? expected
+        let overlaps = span?.epoch == nil && foundOffset < expected
+        // The batch after a corrupt range has supplied its own base offset, so only this batch could confirm it.
+        let isUnconfirmed =
+            previous.position == damage.last?.end.position && foundOffset != expected
+        if overlaps || isUnconfirmed || next.offset <= expected { start = previous }
         // A wrong digest does not show which of the span's batches is corrupt.
         if try span?.hasWrongDigest(in: file) != true,
             let found = try search.nextBatch(after: position, expected: start.offset),
