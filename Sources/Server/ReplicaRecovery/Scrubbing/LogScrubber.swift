@@ -237,8 +237,8 @@ final class LogScrubber {
             } catch {
                 run.partition.storageFailed(error)
             }
-            // These bytes may have stopped the compaction. Lookups skip them from now on.
-            if !scan.damage.isEmpty {
+            // Compaction can resume if the corrupt bytes are gone, or held only deleted records.
+            if !scan.damage.isEmpty || run.log.mayBeDamaged, run.log.health.intactEnd == nil {
                 replicaManager.corruptionListener?.corruptionRepaired(in: run.partition.key)
             }
             throttle(run, after: bytes) { $0.scrubNext(in: $1.directory) }

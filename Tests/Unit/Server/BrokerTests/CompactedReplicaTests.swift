@@ -174,7 +174,7 @@ struct CompactedReplicaTests {
 
     @Test func `a corrupt log is marked uncleanable and is compacted after it is repaired`() throws
     {
-        let replica = try CompactedReplica()
+        let replica = try CompactedReplica(["log.scrub.interval.ms=30000"])
         let name = "uncleanable_partitions_count{logDirectory=\"/data\"}"
         let intact = try #require(replica.disk.contents(CompactedReplica.path))
         var corrupted = intact
@@ -188,12 +188,8 @@ struct CompactedReplicaTests {
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.repairState == .failed)
         replica.disk.write(intact, to: CompactedReplica.path)
-        // A new scan and this call have the same effect as the replacement of the log.
-        var scan = try #require(replica.partition.log.scan(from: 0, below: Offset(.max)))
-        while case .inProgress = try scan.step() {}
-        try replica.partition.log.segmentVerified(scan)
-        replica.shard.recoveryManager.corruptionRepaired(in: replica.partition.key)
-        replica.loop.run(.seconds(10))
+        // The next round of the scrubber finds the segment intact.
+        replica.loop.run(.seconds(20))
         #expect(replica.partition.log.cleanedUpTo > .zero)
         #expect(replica.metrics().contains("\(name) 0\n"))
     }
