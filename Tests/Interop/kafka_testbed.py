@@ -1,10 +1,17 @@
-"""Starts the Kafka side of the differential test."""
+"""Starts the Kafka side of the differential test, and reads the options of a run from the environment."""
 
 import contextlib
 import os
 
 from mixed_cluster import KAFKA, MixedCluster
+from support.clients import schemas
+from support.differential import fields
+from support.differential.recordings import TranscriptCache
 from support.differential.testbed import Testbed, settings, wait_until
+
+FIRST_SEED, _, LAST_SEED = os.environ.get("MARTLET_HISTORIES", "1001-1030").partition("-")
+SEEDS = range(int(FIRST_SEED), int(LAST_SEED or FIRST_SEED) + 1)
+CACHE = TranscriptCache(directory) if (directory := os.environ.get("MARTLET_TRANSCRIPTS")) else None
 
 
 class KafkaTestbed(Testbed):
@@ -19,8 +26,19 @@ class KafkaTestbed(Testbed):
                 wait_until("the checkpoint", lambda: os.stat(path).st_mtime_ns != previous)
         super().inject(fault)
 
+    def assert_versions_are_covered(self):
+        advertised = self.admin.call(None, "ApiVersions", 3, ClientSoftwareName="a", ClientSoftwareVersion="1")
+        latest = {each["ApiKey"]: each["MaxVersion"] for each in advertised["ApiKeys"]}
+        for api in fields.CLIENT_APIS:
+            generated = fields.versions(api)[-1]
+            # Kafka serves the telemetry APIs without advertising them.
+            served = latest.get(schemas.request(api)["key"], generated)
+            assert served == generated, f"Kafka serves {api} up to v{served}. Change KAFKA_VERSIONS in fields.py."
+
 
 @contextlib.contextmanager
 def kafka_testbed(profile):
     with MixedCluster(profile.nodes, **settings(profile)) as cluster:
-        yield KafkaTestbed(cluster.start(KAFKA))
+        testbed = KafkaTestbed(cluster.start(KAFKA))
+        testbed.assert_versions_are_covered()
+        yield testbed

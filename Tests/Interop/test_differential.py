@@ -1,16 +1,15 @@
 """Runs generated histories on Kafka and on Martlet, and reduces each kind of difference to a short history.
 
-MARTLET_HISTORIES selects the seeds, as `7` or `1-100`. docs/testing.md describes the differential test.
+MARTLET_HISTORIES selects the seeds, as `7` or `1-100`. MARTLET_TRANSCRIPTS names a directory that caches Kafka's
+transcripts. docs/testing.md describes the differential test.
 """
 
 import os
 import time
 import unittest
 
-from kafka_testbed import kafka_testbed
+from kafka_testbed import CACHE, SEEDS, kafka_testbed
 from mixed_cluster import progress
-from support.clients import schemas
-from support.differential import fields
 from support.differential.campaign import Campaign, System
 from support.differential.generator import generate
 from support.differential.history import PROFILES
@@ -18,8 +17,6 @@ from support.differential.martlet import martlet_testbed
 from support.differential.permitted import Scope
 from support.differential.reduction import reduce
 
-FIRST_SEED, _, LAST_SEED = os.environ.get("MARTLET_HISTORIES", "1001-1030").partition("-")
-SEEDS = range(int(FIRST_SEED), int(LAST_SEED or FIRST_SEED) + 1)
 # The number of kinds of differences that the test reduces for each profile.
 REDUCTIONS_MAX = int(os.environ.get("MARTLET_REDUCTIONS", "3"))
 # The test fails if more histories than this share have no reproducible result, because it would then prove little.
@@ -46,8 +43,7 @@ class Histories(unittest.TestCase):
             System("Kafka", lambda: kafka_testbed(profile), report) as kafka,
             System("Martlet", lambda: martlet_testbed(profile, event_loops=2), report) as martlet,
         ):
-            self.assert_versions_are_covered(kafka.started())
-            campaign = Campaign(kafka, martlet, report)
+            campaign = Campaign(kafka, martlet, report, CACHE)
             campaign.run(histories)
             reports = self.describe(campaign, histories, report)
         # The CPU time of the nodes counts only after they have ended.
@@ -56,14 +52,6 @@ class Histories(unittest.TestCase):
         self.assertFalse(bool(reports), "\n\n".join(reports))
         self.assertEqual(martlet.failures, [])
         self.assertLessEqual(len(campaign.unstable), 1 + UNSTABLE_SHARE_MAX * len(histories))
-
-    def assert_versions_are_covered(self, kafka):
-        advertised = kafka.admin.call(None, "ApiVersions", 3, ClientSoftwareName="a", ClientSoftwareVersion="1")
-        latest = {each["ApiKey"]: each["MaxVersion"] for each in advertised["ApiKeys"]}
-        for api in fields.CLIENT_APIS:
-            generated = fields.versions(api)[-1]
-            # Kafka serves the telemetry APIs without advertising them.
-            self.assertEqual(latest.get(schemas.request(api)["key"], generated), generated, f"KAFKA_VERSIONS of {api}")
 
     def describe(self, campaign, histories, report):
         """Prints the result of a campaign, and returns the description of each kind of difference."""

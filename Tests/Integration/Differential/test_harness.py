@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import tempfile
 import unittest
 from unittest import mock
 
@@ -14,6 +15,7 @@ from support.differential.campaign import Campaign, System
 from support.differential.comparison import Difference, first_difference
 from support.differential.generator import generate
 from support.differential.history import RESTARTS, STEADY, Disconnect, Fault, History, Request
+from support.differential.recordings import TranscriptCache
 from support.differential.reduction import reduce
 from support.differential.testbed import Disturbed
 
@@ -77,7 +79,7 @@ class Comparison(unittest.TestCase):
 class Campaigns(unittest.TestCase):
     histories = [History(seed, STEADY, (Disconnect("a"),)) for seed in range(8)]
 
-    def run_campaign(self, run_on_martlet):
+    def run_campaign(self, run_on_martlet, cache=None):
         def run(testbed, histories, expected):
             if testbed == "Martlet":
                 run_on_martlet([history.seed for history in histories])
@@ -86,7 +88,7 @@ class Campaigns(unittest.TestCase):
         def system(name):
             return System(name, lambda: contextlib.nullcontext(name), lambda text: None)
 
-        campaign = Campaign(system("Kafka"), system("Martlet"), lambda text: None)
+        campaign = Campaign(system("Kafka"), system("Martlet"), lambda text: None, cache)
         with mock.patch("support.differential.execution.run", run):
             campaign.run(self.histories)
         return campaign
@@ -108,6 +110,17 @@ class Campaigns(unittest.TestCase):
         campaign = self.run_campaign(mock.Mock(side_effect=[Disturbed(), None]))
         self.assertEqual((campaign.confirmed, campaign.unstable, campaign.martlet.failures), ([], [], []))
         self.assertEqual(campaign.martlet.starts, 2)
+
+    def test_a_second_run_with_a_cache_does_not_start_kafka(self):
+        cache = TranscriptCache(self.enterContext(tempfile.TemporaryDirectory()))
+        campaigns = [self.run_campaign(mock.Mock(), cache) for _ in range(2)]
+        self.assertEqual([(each.kafka.starts, each.martlet.starts) for each in campaigns], [(1, 1), (0, 1)])
+
+    def test_a_difference_from_a_cached_transcript_is_repeated_on_kafka(self):
+        cache = TranscriptCache(self.enterContext(tempfile.TemporaryDirectory()))
+        cache.transcripts(self.histories[:1], lambda histories: [[{"Skipped": "outdated"}]])
+        campaign = self.run_campaign(mock.Mock(), cache)
+        self.assertEqual((campaign.confirmed, [each.history.seed for each in campaign.unstable]), ([], [0]))
 
 
 class Reduction(unittest.TestCase):

@@ -15,6 +15,11 @@ CONFIRMATIONS = 4
 STARTS_MAX = 40
 
 
+def batches_of(histories):
+    """Splits histories into the largest groups that can run side by side."""
+    return [histories[start : start + USERS] for start in range(0, len(histories), USERS)]
+
+
 class System:
     """Kafka or Martlet with one profile. The system keeps its testbed for all histories, unless the testbed fails."""
 
@@ -70,32 +75,31 @@ class System:
 class Campaign:
     """The comparison of the histories of one profile."""
 
-    def __init__(self, kafka, martlet, report):
-        self.kafka, self.martlet, self.report = kafka, martlet, report
+    def __init__(self, kafka, martlet, report, cache=None):
+        """`cache` is a `TranscriptCache` for the first execution of each history. Repetitions always run on Kafka."""
+        self.kafka, self.martlet, self.report, self.cache = kafka, martlet, report, cache
         # The number of times that each permitted difference has occurred.
         self.tally = collections.Counter()
         # The differences that have occurred in every execution of their history, and the other differences.
         self.confirmed, self.unstable = [], []
 
-    def compare(self, histories, tally=None):
+    def compare(self, histories):
         """Returns the first difference of each history, or None for a history without one."""
-        results = []
-        for start in range(0, len(histories), USERS):
-            batch = histories[start : start + USERS]
-            expected = self.kafka.run(batch)
-            results += [
-                first_difference(*each, tally) for each in zip(batch, expected, self.martlet.run(batch, expected))
-            ]
-            if tally is not None:
-                self.report(
-                    f"{len(results)} of {len(histories)} histories have run, and {sum(map(bool, results))} differ"
-                )
-        return results
+        return [each for batch in batches_of(histories) for each in self.compare_with(batch, self.kafka.run(batch))]
+
+    def compare_with(self, batch, expected, tally=None):
+        return [first_difference(*each, tally) for each in zip(batch, expected, self.martlet.run(batch, expected))]
 
     def run(self, histories):
-        differences = first = [each for each in self.compare(histories, self.tally) if each]
+        first, count = [], 0
+        for batch in batches_of(histories):
+            expected = self.cache.transcripts(batch, self.kafka.run) if self.cache else self.kafka.run(batch)
+            first += filter(None, self.compare_with(batch, expected, self.tally))
+            count += len(batch)
+            self.report(f"{count} of {len(histories)} histories have run, and {len(first)} differ")
         seconds = [f"{each.seconds / len(histories):.2f} s on {each.name}" for each in (self.kafka, self.martlet)]
         self.report(f"A history took {' and '.join(seconds)}")
+        differences = first
         # Kafka's result is sometimes random, for example because of the order of random member IDs in a hash table.
         for _ in range(CONFIRMATIONS):
             differences = [each for each in self.compare([each.history for each in differences]) if each]

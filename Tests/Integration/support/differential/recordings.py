@@ -1,5 +1,6 @@
-"""The recorded transcripts of Kafka for a fixed set of seeds."""
+"""The recorded transcripts of Kafka: those of a fixed set of seeds, and a cache for any other seeds."""
 
+import gzip
 import json
 import lzma
 import os
@@ -32,3 +33,27 @@ def load(profile):
         if recorded.get(str(history.seed), {}).get("fingerprint") != history.fingerprint:
             raise AssertionError(f"The history of seed {history.seed} is not the recorded one. Run `{RECORD_COMMAND}`.")
     return histories, [recorded[str(history.seed)]["transcript"] for history in histories]
+
+
+class TranscriptCache:
+    """A directory with Kafka's transcripts, with which later runs of the same seeds need little time on Kafka."""
+
+    def __init__(self, directory):
+        self.directory = directory
+        os.makedirs(directory, exist_ok=True)
+
+    def path(self, history):
+        return os.path.join(self.directory, f"{history.seed}-{history.fingerprint}.json.gz")
+
+    def transcripts(self, histories, run):
+        """Returns a transcript for each history. `run` executes the histories that the cache lacks on Kafka."""
+        if missing := [history for history in histories if not os.path.exists(self.path(history))]:
+            for history, transcript in zip(missing, run(missing), strict=True):
+                with gzip.open(partial := f"{self.path(history)}.partial", "wt") as file:
+                    file.write(json.dumps(transcript))
+                os.replace(partial, self.path(history))
+        return list(map(self.read, histories))
+
+    def read(self, history):
+        with gzip.open(self.path(history), "rt") as file:
+            return json.load(file)
