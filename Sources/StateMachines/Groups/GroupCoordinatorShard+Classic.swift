@@ -39,10 +39,12 @@ extension GroupCoordinatorShard {
     }
 
     private func validationError(of request: JoinRequest) -> ErrorCode? {
-        if request.groupID.isEmpty { return .invalidGroupId }
-        guard request.sessionTimeout >= settings.minSessionTimeout,
-            request.sessionTimeout <= settings.maxSessionTimeout
-        else { return .invalidSessionTimeout }
+        if let error = request.validationError(
+            minSessionTimeout: settings.minSessionTimeout,
+            maxSessionTimeout: settings.maxSessionTimeout)
+        {
+            return error
+        }
         guard classic[request.groupID] == nil, !consumers.has(request.groupID),
             !streams.has(request.groupID), !shares.has(request.groupID)
         else { return nil }
@@ -60,8 +62,7 @@ extension GroupCoordinatorShard {
             } else if let group = shard.consumers.groups[request.groupID] {
                 shard.syncConsumerGroup(group, request, ticket, &context)
             } else {
-                let error: ErrorCode = request.groupID.isEmpty ? .invalidGroupId : .unknownMemberId
-                context.reply(ticket, .synced(SyncReply(error: error)))
+                context.reply(ticket, .synced(SyncReply(error: .unknownMemberId)))
             }
         }
     }
@@ -78,7 +79,7 @@ extension GroupCoordinatorShard {
             } else if let group = shard.consumers.groups[groupID] {
                 error = shard.heartbeatOfClassicMember(group, identity, &context)
             } else {
-                error = groupID.isEmpty ? .invalidGroupId : .unknownMemberId
+                error = .unknownMemberId
             }
             context.reply(ticket, .error(error))
         }
@@ -94,8 +95,6 @@ extension GroupCoordinatorShard {
                 context.reply(ticket, .left(codes))
             } else if let group = shard.consumers.groups[groupID] {
                 shard.leaveConsumerGroup(group, members, ticket, &context)
-            } else if groupID.isEmpty {
-                context.reply(ticket, .error(.invalidGroupId))
             } else {
                 context.reply(ticket, .left(members.map { _ in .unknownMemberId }))
             }

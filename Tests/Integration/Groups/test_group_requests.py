@@ -8,6 +8,7 @@ from support.clients.raw_request_case import NONE, NOT_FOUND, UNSUPPORTED_VERSIO
 from support.cluster import Cluster, run
 
 INCONSISTENT_GROUP_PROTOCOL, INVALID_GROUP_ID, UNKNOWN_MEMBER_ID, MEMBER_ID_REQUIRED = 23, 24, 25, 79
+INVALID_SESSION_TIMEOUT = 26
 
 
 class ConsumerGroupRequests(RawRequestCase):
@@ -34,6 +35,14 @@ class ConsumerGroupRequests(RawRequestCase):
         self.name = ""
         for api in ("ConsumerGroupDescribe", "ShareGroupDescribe", "StreamsGroupDescribe"):
             self.assertEqual(self.ask(api, 1, GroupIds=[""])["Groups"][0]["ErrorCode"], INVALID_GROUP_ID, api)
+
+    def test_every_broker_rejects_an_invalid_request_of_the_classic_protocol(self):
+        for node in self.cluster.nodes.values():
+            with RawClient(node.port) as client:
+                for api in ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup"):
+                    self.assertEqual(client.call(api, 2, GroupId="")["ErrorCode"], INVALID_GROUP_ID, api)
+                reply = client.call("JoinGroup", 2, GroupId=self.name, MemberId="member", SessionTimeoutMs=-1)
+                self.assertEqual((reply["ErrorCode"], reply["MemberId"]), (INVALID_SESSION_TIMEOUT, "member"))
 
     def test_member_joins_with_only_an_empty_regular_expression(self):
         self.join_consumer_member(SubscribedTopicRegex="")

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import Coordinators
 internal import Groups
 internal import Model
@@ -21,6 +22,15 @@ enum JoinGroupHandler {
         let wire: JoinGroupRequest = try scope.request()
         let context = scope.context
         let request = JoinRequest(wire, scope)
+        let settings = scope.shard.context.brokerSettings
+        if let error = request.validationError(
+            minSessionTimeout: settings.duration("group.min.session.timeout.ms"),
+            maxSessionTimeout: settings.duration("group.max.session.timeout.ms"))
+        {
+            var rejection = response(.error(error), context.version)
+            rejection.memberID = request.memberID
+            return context.respond(rejection)
+        }
         scope.submit(toGroup: wire.groupID) { reply in
             response(reply, context.version)
         } operation: { stateMachine, ticket, now, time in

@@ -14,6 +14,7 @@ enum HeartbeatHandler {
         let wire: HeartbeatRequest = try scope.request()
         let context = scope.context
         let group = wire.groupID
+        guard !group.isEmpty else { return context.respond(response(.error(.invalidGroupId))) }
         let member = MemberIdentity(
             wire.memberID, instanceID: wire.groupInstanceID, generation: wire.generationID)
         scope.shard.coordinatorManager.withGroupCoordinator(group) { error in

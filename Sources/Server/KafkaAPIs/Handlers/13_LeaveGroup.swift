@@ -17,6 +17,9 @@ enum LeaveGroupHandler {
         let wire: LeaveGroupRequest = try scope.request()
         let context = scope.context
         let group = wire.groupID
+        guard !group.isEmpty else {
+            return context.respond(LeaveGroupResponse(errorCode: .invalidGroupId))
+        }
         let members =
             context.version >= batchedFrom
             ? wire.members.map {

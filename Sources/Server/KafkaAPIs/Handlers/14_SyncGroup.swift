@@ -19,6 +19,9 @@ enum SyncGroupHandler {
             context.respond(response(.error(.inconsistentGroupProtocol)))
             return
         }
+        guard !wire.groupID.isEmpty else {
+            return context.respond(response(.error(.invalidGroupId)))
+        }
         var request = SyncRequest(wire.groupID)
         request.member = MemberIdentity(
             wire.memberID, instanceID: wire.groupInstanceID, generation: wire.generationID)

@@ -41,6 +41,15 @@ public struct JoinRequest: Equatable, Sendable {
     public var skipsAssignment = false
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
+
+    /// Returns the error if the request is invalid regardless of group state. As in Kafka, any broker returns it.
+    public func validationError(minSessionTimeout: Duration, maxSessionTimeout: Duration)
+        -> ErrorCode?
+    {
+        if groupID.isEmpty { return .invalidGroupId }
+        let isInRange = sessionTimeout >= minSessionTimeout && sessionTimeout <= maxSessionTimeout
+        return isInRange ? nil : .invalidSessionTimeout
+    }
 }
 
 /// A SyncGroup request. Every member sends one to get its assignment; the leader's carries all assignments.
