@@ -148,8 +148,9 @@ extension ClassicGroup {
         }
         let wasLeader = leader == known
         let oldLeader = leader ?? ""
+        // As in Kafka, the member also keeps the client ID and the host of its first join.
         var member = ClassicMember(
-            id: newMemberID, instanceID: before.instanceID, client: request.client,
+            id: newMemberID, instanceID: before.instanceID, client: before.client,
             joinOrder: before.joinOrder, sessionTimeout: request.sessionTimeout,
             rebalanceTimeout: request.rebalanceTimeout,
             protocols: request.protocols, deadline: context.now)
