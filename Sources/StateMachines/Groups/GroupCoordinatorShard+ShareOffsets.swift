@@ -2,14 +2,14 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// The requested start offset of a share group in one partition.
-public struct ShareStartOffset: Equatable, Sendable {
-    public let partition: TopicPartition
-    public let offset: Offset
+/// The requested start offsets of a share group in one topic.
+public struct ShareStartOffsets: Sendable {
+    public let topic: Identifier
+    public let partitions: [(index: Int32, offset: Offset)]
 
-    public init(_ partition: TopicPartition, _ offset: Offset) {
-        self.partition = partition
-        self.offset = offset
+    public init(_ topic: Identifier, _ partitions: [(index: Int32, offset: Offset)]) {
+        self.topic = topic
+        self.partitions = partitions
     }
 }
 
@@ -22,7 +22,7 @@ extension GroupCoordinatorShard {
 
     /// Handles AlterShareGroupOffsets. Sets the start offsets of an empty group, creating the group if necessary.
     public mutating func alter(
-        _ id: Identifier, to offsets: [ShareStartOffset], _ ticket: RequestTicket, now: Instant,
+        _ id: Identifier, to topics: [ShareStartOffsets], _ ticket: RequestTicket, now: Instant,
         time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
@@ -31,24 +31,34 @@ extension GroupCoordinatorShard {
             }
             var parts: [ShareStateTask.RequestItem] = []
             var starts: [PartitionKey: Offset] = [:]
-            for wanted in offsets {
-                let (name, number) = (wanted.partition.topic, wanted.partition.partition)
-                guard let topic = shard.image.topic(named: name), topic.partition(number) != nil
-                else {
-                    parts.append(.resolved(.unknownTopicOrPartition))
-                    continue
+            for wanted in topics {
+                let topic = shard.image.topic(named: wanted.topic)
+                for (index, offset) in wanted.partitions {
+                    guard let topic, topic.partition(index) != nil else {
+                        parts.append(.resolved(.unknownTopicOrPartition))
+                        continue
+                    }
+                    let key = PartitionKey(topic.id, index)
+                    parts.append(.partition(key))
+                    starts[key] = offset
                 }
-                let key = PartitionKey(topic.id, number)
-                parts.append(.partition(key))
-                starts[key] = wanted.offset
+            }
+            guard !starts.isEmpty else {
+                // As in Kafka, a request with an existing topic creates the group even if it changes no offset.
+                let createsGroup =
+                    !shard.shares.has(id)
+                    && topics.contains { shard.image.topicID(named: $0.topic) != nil }
+                let record = ShareGroupRecordFactory.statePartitionMetadataRecord(id, group.states)
+                context.reply(
+                    ticket, .offsets(parts.map { $0.error([:]) }),
+                    afterWriting: createsGroup ? [.share(record)] : [])
+                return
             }
             let partitions = PartitionSet(starts.keys.map { ($0.topicID, [$0.partition]) })
             // Bump the epoch to fence state that partition leaders are still writing for former members.
             var draft = ShareGroupDraft(group)
-            if !partitions.isEmpty {
-                draft.bumpEpoch(shard.image)
-                draft.updateTargetAssignmentIfDue(shard.image, &context)
-            }
+            draft.bumpEpoch(shard.image)
+            draft.updateTargetAssignmentIfDue(shard.image, &context)
             let epoch = draft.group.epoch
             shard.change(
                 draft, partitions, .initialize(stateEpoch: epoch, startOffsets: starts),
@@ -121,15 +131,14 @@ extension GroupCoordinatorShard {
         let task = ShareStateTask(
             group: draft.group.id, partitions: partitions, change: change, purpose: purpose,
             number: shares.nextTaskNumber())
-        var states = draft.group.states
-        update(&states, image)
-        let record = ShareGroupRecordFactory.statePartitionMetadataRecord(draft.group.id, states)
         guard !partitions.isEmpty else {
-            // As in Kafka, the request creates the group even if it changes no offset.
-            completeTask(task, [:], shares.has(task.group) ? [] : [.share(record)], &context)
+            completeTask(task, [:], [], &context)
             return
         }
         shares.taskStarted(task, context)
+        var states = draft.group.states
+        update(&states, image)
+        let record = ShareGroupRecordFactory.statePartitionMetadataRecord(draft.group.id, states)
         context.write(draft.records + [.share(record)], then: .shareStates(task))
     }
 }

@@ -192,7 +192,7 @@ extension ShareStatePartitionMetadata {
 }
 
 extension ShareStateTask.RequestItem {
-    fileprivate func error(_ failures: [PartitionKey: ErrorCode]) -> ErrorCode {
+    func error(_ failures: [PartitionKey: ErrorCode]) -> ErrorCode {
         switch self {
         case .resolved(let error): error
         case .partition(let key): failures[key] ?? .none

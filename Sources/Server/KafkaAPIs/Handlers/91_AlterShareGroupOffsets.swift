@@ -18,11 +18,10 @@ enum AlterShareGroupOffsetsHandler {
             context.respond(response(.error(.unsupportedVersion), wire, image))
             return
         }
-        let offsets = wire.topics.flatMap { topic in
-            topic.partitions.map {
-                ShareStartOffset(
-                    TopicPartition(topic.topicName, $0.partitionIndex), Offset($0.startOffset))
-            }
+        let offsets = wire.topics.map { topic in
+            ShareStartOffsets(
+                topic.topicName,
+                topic.partitions.map { (index: $0.partitionIndex, offset: Offset($0.startOffset)) })
         }
         scope.submit(toGroup: wire.groupID) { reply in
             response(reply, wire, image)

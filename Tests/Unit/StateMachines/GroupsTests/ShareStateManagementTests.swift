@@ -20,7 +20,7 @@ struct ShareStateManagementTests {
     private func alter(_ offsets: [(Identifier, Int32, Int64)], of group: Identifier = "s")
         -> RequestTicket
     {
-        let wanted = offsets.map { ShareStartOffset(TopicPartition($0, $1), Offset($2)) }
+        let wanted = offsets.map { ShareStartOffsets($0, [($1, Offset($2))]) }
         return fixture.submit { $0.alter(group, to: wanted, $1, now: $2, time: $3) }
     }
 
@@ -98,6 +98,13 @@ struct ShareStateManagementTests {
         #expect(fixture.error(alter([("t", 0, 7)], of: "")) == .invalidGroupId)
         _ = fixture.commit("g")
         #expect(fixture.error(alter([("t", 0, 7)], of: "g")) == .groupIdNotFound)
+    }
+
+    @Test func `AlterShareGroupOffsets creates a group only if a requested topic exists`() {
+        #expect(fixture.codes(alter([("none", 0, 7)])) == [.unknownTopicOrPartition])
+        #expect(fixture.shard.describeShare("s") == nil)
+        #expect(fixture.codes(alter([("t", 3, 7)])) == [.unknownTopicOrPartition])
+        #expect(fixture.shard.describeShare("s")?.state == "Empty")
     }
 
     @Test func `DeleteShareGroupOffsets deletes a topic's share state and can be retried`() throws {
