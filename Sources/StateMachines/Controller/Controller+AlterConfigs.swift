@@ -101,6 +101,14 @@ extension Controller {
                 throw ControllerError(
                     .invalidRequest, "Error due to duplicate config keys: \(entry.name)")
             }
+        }
+        // As in Kafka, a malformed entry takes precedence over an invalid operation of an earlier entry.
+        if let entry = alteration.entries.first(where: {
+            $0.operation != .delete && $0.value == nil
+        }) {
+            throw ControllerError(.invalidRequest, "Null value not supported for : \(entry.name)")
+        }
+        for entry in alteration.entries {
             wanted[entry.name] = try value(after: entry, in: alteration.resource, present)
         }
         let isTopic = alteration.resource.kind == .topic
@@ -175,11 +183,7 @@ extension Controller {
         after entry: ConfigAlteration.Entry, in resource: ConfigResource,
         _ present: [String: String]
     ) throws(ControllerError) -> String? {
-        if entry.operation == .delete { return nil }
-        guard let value = entry.value else {
-            throw ControllerError(
-                .invalidRequest, "Null value not supported for : \(entry.name)")
-        }
+        guard entry.operation != .delete, let value = entry.value else { return nil }
         if entry.operation == .set { return value }
         guard let setting = resource.setting(named: entry.name), setting.kind == .list else {
             let name = entry.operation == .append ? "APPEND" : "SUBTRACT"
