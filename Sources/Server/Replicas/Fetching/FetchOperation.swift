@@ -318,12 +318,24 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         callbacks.take()?.finish(results)
     }
 
-    /// Trims the results to `maxBytes`, because each loop read with the full limit. The first non-empty result is kept
-    /// whole, even if it is one oversized batch (KIP-74).
+    /// Trims the results to the limits of the fetch and of each partition, because each loop read with the full limit
+    /// and may have returned an oversized batch. Only the first non-empty result keeps such a batch (KIP-74).
     private func limitTotal() {
         guard var results = plan?.results else { return }
         plan?.results = []
         defer { plan?.results = results }
+        if let partsByShard = plan?.partsByShard, partsByShard.count > 1,
+            let first = results.firstIndex(where: { !$0.records.isEmpty })
+        {
+            for (_, parts) in partsByShard {
+                for part in parts where part.index > first {
+                    let limit = max(part.target.maxBytes, 0)
+                    if results[part.index].recordBytes > limit {
+                        results[part.index].limitRecords(to: limit)
+                    }
+                }
+            }
+        }
         var remainingBytes = params.maxBytes
         var isFirst = true
         for index in results.indices where !results[index].records.isEmpty {
