@@ -20,6 +20,11 @@ def batches_of(histories):
     return [histories[start : start + USERS] for start in range(0, len(histories), USERS)]
 
 
+def is_random_in_kafka(first, second):
+    """Returns true if two executions of a history differ at the same step, and Kafka's observations also differ."""
+    return first.index == second.index and first.observations[0] != second.observations[0]
+
+
 class System:
     """Kafka or Martlet with one profile. The system keeps its testbed for all histories, unless the testbed fails."""
 
@@ -99,9 +104,10 @@ class Campaign:
             self.report(f"{count} of {len(histories)} histories have run, and {len(first)} differ")
         seconds = [f"{each.seconds / len(histories):.2f} s on {each.name}" for each in (self.kafka, self.martlet)]
         self.report(f"A history took {' and '.join(seconds)}")
-        differences = first
         # Kafka's result is sometimes random, for example because of the order of random member IDs in a hash table.
-        for _ in range(CONFIRMATIONS):
-            differences = [each for each in self.compare([each.history for each in differences]) if each]
+        differences = list(filter(None, self.compare([each.history for each in first])))
+        for _ in range(CONFIRMATIONS - 1):
+            repeated = zip(differences, self.compare([each.history for each in differences]))
+            differences = [after for before, after in repeated if after and not is_random_in_kafka(before, after)]
         self.confirmed = differences
         self.unstable = [each for each in first if all(each.history is not other.history for other in differences)]

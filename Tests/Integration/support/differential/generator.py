@@ -60,6 +60,9 @@ class Generator(Scenario):
             blocks = [block or self.move_leader() for block in blocks]
         # Most random requests come last, because they can remove what the scenarios need.
         early, late = self.random_requests(4), self.random_requests(24 if self.profile == STEADY else 4)
+        if group_scenario in (ShareGroup, StreamsGroup):
+            # With more than one partition, Kafka's choice of each member's partitions depends on the random topic IDs.
+            early = [each for each in early if each.steps[0].api != "CreatePartitions"]
         blocks = self.interleave([blocks, early]) + late
         steps = [create_topics, *self.create_acls(), *self.with_faults(blocks), *self.final_state()]
         if self.chance(0.4):
