@@ -1,6 +1,7 @@
 """The parts of the differential test that need no cluster: the generator, the comparison, the reducer and the table."""
 
 import contextlib
+import itertools
 import os
 import tempfile
 import unittest
@@ -67,6 +68,15 @@ class Comparison(unittest.TestCase):
     def test_a_permitted_difference_is_permitted_in_one_direction_only(self):
         self.assertIsNotNone(self.compare([{"HeartbeatIntervalMs": 250}, {}], [{"HeartbeatIntervalMs": 5000}, {}]))
 
+    def test_an_aborted_transaction_may_be_missing_only_if_it_starts_after_the_records(self):
+        def compare(first_offset):
+            martlet = {"Records": {"[3]": {"BaseOffset": 3, "LastOffsetDelta": 1}}, "AbortedTransactions": []}
+            kafka = martlet | {"AbortedTransactions": {"[p]": {"ProducerId": "p", "FirstOffset": first_offset}}}
+            return self.compare([kafka, {}], [martlet, {}])
+
+        self.assertIsNotNone(compare(4))
+        self.assertIsNone(compare(5))
+
     def test_a_missing_array_element_is_a_difference(self):
         difference = self.compare([{}, {"Members": {"[a]": {}}}], [{}, {"Members": []}])
         self.assertEqual((difference.index, difference.martlet), (1, permitted.ABSENT))
@@ -85,6 +95,9 @@ class Campaigns(unittest.TestCase):
                 run_on_martlet([history.seed for history in histories])
             return [[{}] for _ in histories]
 
+        return self.run_with(run, cache)
+
+    def run_with(self, run, cache=None):
         def system(name):
             return System(name, lambda: contextlib.nullcontext(name), lambda text: None)
 
@@ -110,6 +123,16 @@ class Campaigns(unittest.TestCase):
         campaign = self.run_campaign(mock.Mock(side_effect=[Disturbed(), None]))
         self.assertEqual((campaign.confirmed, campaign.unstable, campaign.martlet.failures), ([], [], []))
         self.assertEqual(campaign.martlet.starts, 2)
+
+    def test_a_difference_counts_only_if_kafka_reproduces_its_result(self):
+        executions = itertools.count()
+
+        def run(testbed, histories, expected):
+            number = next(executions)
+            return [[{"Value": -1 if testbed == "Martlet" else history.seed * number}] for history in histories]
+
+        campaign = self.run_with(run)
+        self.assertEqual(([each.history.seed for each in campaign.confirmed], len(campaign.unstable)), ([0], 7))
 
     def test_a_second_run_with_a_cache_does_not_start_kafka(self):
         cache = TranscriptCache(self.enterContext(tempfile.TemporaryDirectory()))

@@ -40,10 +40,10 @@ class Difference:
         """Returns true if the error codes differ. With `kafka_code`, Kafka must have returned that code."""
         return self.field.endswith("ErrorCode") and kafka_code in (None, self.kafka)
 
-    def parent(self, side):
-        """Returns the struct that contains the value, in Kafka's observation (0) or in Martlet's (1)."""
+    def ancestor(self, side, depth):
+        """Returns the struct at the first `depth` keys of the path, in Kafka's observation (0) or in Martlet's (1)."""
         value = self.observations[side]
-        for key in self.path[:-1]:
+        for key in self.path[:depth]:
             value = value[int(key[1:-1])] if isinstance(value, list) else value[key]
         return value
 

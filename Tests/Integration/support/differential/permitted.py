@@ -13,6 +13,8 @@ from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, re
 ABSENT, CLOSED = "<absent>", "connection closed"
 UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
 OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID = 45, 87, 111
+# The timestamp in ListOffsets that selects the record with the largest timestamp.
+MAX_TIMESTAMP = -3
 # These fields contain sentences for people.
 PROSE_FIELDS = {"ErrorMessage", "AcknowledgeErrorMessage", "BatchIndexErrorMessage", "StatusDetail", "Documentation"}
 # The rows for differences that observations do not contain: prose, the order of sets, and partial batches.
@@ -153,6 +155,43 @@ def is_epoch_after_reset(difference):
     return is_higher and follows(difference, lambda step: step.api == "AlterShareGroupOffsets")
 
 
+def lists_unneeded_aborted_transactions(difference):
+    """Returns true if the lists of aborted transactions agree on the transactions that start in the records."""
+    if "AbortedTransactions" not in difference.path:
+        return False
+    depth = difference.path.index("AbortedTransactions")
+
+    def needed(side):
+        partition = difference.ancestor(side, depth)
+        batches = (partition.get("Records") or partition.get("Batches") or {}).values()
+        end = max((each["BaseOffset"] + each["LastOffsetDelta"] for each in batches), default=-1)
+        listed = (partition["AbortedTransactions"] or {}).values()
+        is_null = partition["AbortedTransactions"] is None and end >= 0
+        return is_null, {(each["ProducerId"], each["FirstOffset"]) for each in listed if each["FirstOffset"] <= end}
+
+    return needed(0) == needed(1)
+
+
+def is_assignment_after_downgrade(difference):
+    """Returns true if an assignment differs after a member has left a group that also has had a classic member."""
+    return (
+        difference.api in ("ConsumerGroupHeartbeat", "ConsumerGroupDescribe", "DescribeGroups")
+        and any(key in ("Assignment", "MemberAssignment") for key in difference.path)
+        and follows(difference, lambda step: step.api == "SyncGroup" and step.actor != RANDOM_ACTOR)
+        and follows(difference, lambda step: step.api == "ConsumerGroupHeartbeat" and step.fields["MemberEpoch"] == -1)
+    )
+
+
+def finds_deleted_record(difference):
+    """Returns true if Kafka's record with the largest timestamp can be a deleted one."""
+    if difference.api != "ListOffsets" or difference.field not in ("LeaderEpoch", "Offset", "Timestamp"):
+        return False
+    kafka, martlet = (difference.ancestor(side, len(difference.path) - 1)["Offset"] for side in (0, 1))
+    is_skipped = kafka >= 0 and (martlet == -1 or martlet > kafka)
+    is_largest = MAX_TIMESTAMP in values_of(difference, "Timestamp")
+    return is_largest and is_skipped and follows(difference, lambda step: step.api == "DeleteRecords")
+
+
 def is_telemetry_on_second_connection(difference):
     def is_on_other_connection(step):
         return "Telemetry" in step.api and step.is_restricted != difference.step.is_restricted
@@ -213,9 +252,7 @@ PERMITTED = (
     ),
     Entry(
         UNHANDLED_EXCEPTION,
-        lambda d: throws_in_kafka(
-            d, "Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "WriteTxnMarkers"
-        ),
+        lambda d: throws_in_kafka(d, "Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "WriteTxnMarkers"),
         Scope.STEP,
     ),
     Entry(
@@ -240,6 +277,9 @@ PERMITTED = (
         is_grouped_differently,
         Scope.STEP,
     ),
+    Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
+    Entry("The assignments after a consumer group's downgrade", is_assignment_after_downgrade, Scope.HISTORY),
+    Entry("ListOffsets for the largest timestamp, if DeleteRecords has removed that record", finds_deleted_record),
     Entry("The epoch of a share group after AlterShareGroupOffsets", is_epoch_after_reset),
     Entry(
         "The start offset in DescribeShareGroupOffsets",

@@ -170,6 +170,20 @@ struct MixedGroupTests {
         _ = fixture.failOver()
     }
 
+    @Test func `a classic member keeps its unrevoked partitions across a downgrade and an upgrade`()
+        throws
+    {
+        let fixture = try fixture()
+        let old = classicGroup(fixture, 1)
+        var (first, second) = (FakeConsumer(id: "first"), FakeConsumer(id: "second"))
+        fixture.sendHeartbeat(&first)
+        fixture.sendHeartbeat(&first) { $0.epoch = -1 }
+        #expect(fixture.shard.describeConsumer("g") == nil)
+        fixture.sendHeartbeat(&second)
+        #expect(second.error == .none)
+        #expect([old[0].count, second.owned.count] == [6, 0])
+    }
+
     @Test func `a classic member that replaces the last KIP-848 consumer downgrades the group`()
         throws
     {
