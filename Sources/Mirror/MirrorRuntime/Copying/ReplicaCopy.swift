@@ -315,7 +315,9 @@ final class ReplicaCopy: CopyTarget {
         report.lagMs = max(0, (now - copy.caughtUpTime).inMilliseconds)
         report.sourceSilenceMs = copy.responseTime.map { max(0, (now - $0).inMilliseconds) } ?? -1
         report.isSourceOffline = copy.isSourceOffline
-        (report.generation, report.isLagMeasured) = (copy.generation ?? -1, copy.isLagMeasured)
+        report.generation = copy.generation ?? -1
+        // Reaching the source's end does not prove that the log has all records while a tombstone may be missing.
+        report.isLagMeasured = copy.isLagMeasured && copy.check == nil
         report.maxProducerID = max(report.maxProducerID, copy.maxProducerID.rawValue)
         report.dataEndOffset = copy.dataEnd.rawValue
         if query.includesTransactions { report.runs = copy.transactions.map { .init($0) } }
