@@ -251,6 +251,27 @@ package struct MirrorPlanner {
         return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
+    /// Returns the change that marks the cut of each topic as unverified if the source has added partitions to the
+    /// topic, or nil if no mark is missing. The next cut of the topic removes the mark.
+    ///
+    /// Submit this change before the result of `follow`. If this cluster cannot create the partitions, a failover then
+    /// reports them even when the source is lost.
+    package func recordAddedPartitions(in source: [Identifier: SourceTopic]) -> ClusterMirrorChange?
+    {
+        let changes = mirror.topics.compactMap { topic -> TopicChange? in
+            var state = topic.state
+            guard state.phase.isCopying, let count = source[topic.name]?.partitionCount,
+                count > state.partitions.count
+            else { return nil }
+            state.uncertainty =
+                "The source's topic \(topic.name) has \(count) partitions, but its cut has only "
+                + "\(state.partitions.count). The records of the other partitions can be missing."
+            guard state != topic.state else { return nil }
+            return TopicChange(name: topic.name, topicID: topic.id.uuid, state: state.encoded())
+        }
+        return changes.isEmpty ? nil : change(changes)
+    }
+
     private func follow(
         _ source: SourceTopic, _ configs: SourceTopicConfigs?, in topic: MirroredTopic
     )

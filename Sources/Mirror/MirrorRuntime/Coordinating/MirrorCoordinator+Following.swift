@@ -102,6 +102,9 @@ extension MirrorCoordinator {
             var changes: [(change: ClusterMirrorChange, newTopic: Identifier?)] = []
             let refusedEarlier = Set(planner.unprotectedTopics).union(following.refusedTopics.keys)
             if isDue { beginRefresh(found, planner) }
+            if let change = planner.recordAddedPartitions(in: topics) {
+                changes.append((change, nil))
+            }
             if let change = planner.follow(topics, configs: found.configs) {
                 changes.append((change, nil))
             }
