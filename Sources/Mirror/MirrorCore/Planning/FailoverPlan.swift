@@ -13,6 +13,9 @@ package struct FailoverPlan {
     /// copied records beyond the cut. If a topic's removed records were written over a longer period than this limit,
     /// the operator must choose `--exact` or `--keep-copied`.
     static let discardedPeriodMax = Duration.seconds(5)
+    /// The age of a cut from which a failover no longer relies on the high watermarks. The mirror stores a cut only
+    /// after the high watermarks have reached it, so a younger cut shows that they follow the copy.
+    private static let stalledCutAge = Duration.seconds(2)
     /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
     /// lists for one producer.
     private static let linesMax = 20
@@ -41,7 +44,8 @@ package struct FailoverPlan {
             failures[$0.id] == nil && !($0.state.phase.isDetached && $0.state.wasSwitched)
         }
     }
-    /// True if a topic is not caught up, but may soon be, because one of its leaders has only just begun to copy.
+    /// True if a topic may soon be complete, because it awaits its first cut or one of its leaders has only just begun
+    /// to copy.
     package private(set) var hasStartingCopy = false
     /// The time since the source's last response, if a topic with a backlog is caught up only because the source does
     /// not count as lost yet.
@@ -122,6 +126,7 @@ package struct FailoverPlan {
         } else if topic.state.phase.isCopying, !reports.allSatisfy(\.isLagMeasured) {
             hasStartingCopy = true
         }
+        if topic.state.phase.isCopying, topic.state.isInFirstCopy { hasStartingCopy = true }
         if topic.state.hasTransactions || reports.contains(where: { !$0.producers.isEmpty }) {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
@@ -131,15 +136,19 @@ package struct FailoverPlan {
             // offsets, so it produces the discarded records again.
             return
         }
+        let isCutOld = cutTime.map { now - $0 >= Self.stalledCutAge } ?? true
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
             // Choose where the log ends after the failover:
             //
             // - By default, use the high watermark, because every possible new leader has the records below it.
+            // - If the cut is old or missing, the high watermark may have stalled far behind the copy, for example
+            //   because too few replicas are in sync. Use the log end offset. If a new leader lacks these records, the
+            //   failover is incomplete.
             // - With `--keep-copied`, the failover may keep transactional records, so it must know which transactions
             //   are open at `end`. The leader reports the open transactions (`report.producers`) only as of its log end
             //   offset, so use the log end offset.
-            let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
+            let end = choice == .keepCopied || isCutOld ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
             // Move the cut forward, from `cut.endOffset` to `end`.
             //

@@ -188,7 +188,10 @@ extension MirrorPlanner {
         if state.phase == .failed {
             return "The mirror had stopped copying the topic before the failover. \(state.failure)"
         }
-        guard !catchUp.isCaughtUp(topic) else { return nil }
+        guard !catchUp.isCaughtUp(topic) else {
+            return state.isInFirstCopy
+                ? "The topic had no cut yet, so it lacks its group offsets." : nil
+        }
         guard let time = catchUp.caughtUpTime(of: topic) else { return neverCaughtUp }
         return (state.phase == .paused ? "The topic was paused. " : "")
             + "The topic last caught up with the source at \(time.iso8601), and lacks any "

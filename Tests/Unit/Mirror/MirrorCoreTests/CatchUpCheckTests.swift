@@ -103,6 +103,15 @@ struct CatchUpCheckTests {
         #expect(plan.topicsOfSilentSource.count == expected)
     }
 
+    @Test mutating func `a topic that has caught up is incomplete until its first cut`() throws {
+        fixture = try MirrorFixture()
+        try fixture.start()
+        let copied = progress(caughtUp: Self.now, leaderResponse: Self.now)
+        #expect(try !isComplete(copied) && plan(copied).hasStartingCopy)
+        try fixture.submit(fixture.cut(at: 10, time: 1_000))
+        #expect(try isComplete(copied) && !plan(copied).hasStartingCopy)
+    }
+
     @Test mutating func `a resumed topic is incomplete until it has caught up again`() throws {
         try fixture.run(.pause)
         try fixture.run(.resume)

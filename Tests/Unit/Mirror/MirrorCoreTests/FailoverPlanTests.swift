@@ -38,9 +38,18 @@ struct FailoverPlanTests {
         #expect(plan.rejection == nil)
         try fixture.submit(fixture.planner().stop(plan, for: .init()))
         let topic = try fixture.topic()
-        #expect(topic.state.partitions[0].endOffset == 48 && topic.state.maxProducerID == 9)
+        #expect(topic.state.partitions[0].endOffset == 50 && topic.state.maxProducerID == 9)
         #expect(topic.state.cutTimeMs == 60_000 && topic.state.failure.isEmpty)
         #expect(fixture.image.mirroredGroupOffsets(of: topic.id).groups.count == 1)
+    }
+
+    @Test(arguments: [(Int64(2_999), Int64(48)), (3_000, 50)])
+    func `a failover ends a log at its high watermark only if the cut is recent`(
+        now: Int64, end: Int64
+    ) throws {
+        let plan = try fixture.planFailover(
+            of: [fixture.topic()], .automatic, report: report(copied: 100_000), now: Timestamp(now))
+        #expect(plan.topics[0].state.partitions[0].endOffset == end)
     }
 
     @Test(arguments: [(Int64(6_000), false), (6_001, true)])
@@ -115,9 +124,9 @@ struct FailoverPlanTests {
         #expect(plan.summary == [expected])
     }
 
-    @Test(arguments: [(Int64(-1), false), (80, false), (50, true)])
-    func `the failover of a first copy is complete only if the copy has reached the source's end`(
-        sourceEnd: Int64, isComplete: Bool
+    @Test(arguments: [(Int64(-1), "lacks records"), (80, "lacks records"), (50, "had no cut")])
+    func `the failover of a first copy reports whether the copy had reached the source's end`(
+        sourceEnd: Int64, failure: String
     ) throws {
         var fixture = try MirrorFixture()
         try fixture.start()
@@ -125,7 +134,7 @@ struct FailoverPlanTests {
         (report.sourceEndOffset, report.isLagMeasured) = (sourceEnd, sourceEnd == 50)
         let plan = try fixture.planFailover(of: [fixture.topic()], report: report, now: 100_000)
         try fixture.submit(fixture.planner().stop(plan, for: .init()))
-        #expect(try fixture.topic().state.failure.isEmpty == isComplete)
+        #expect(try fixture.topic().state.failure.contains(failure))
     }
 
     @Test(arguments: [MirrorPhase.logTruncation, .stopping])
