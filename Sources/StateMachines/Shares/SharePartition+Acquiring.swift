@@ -125,8 +125,8 @@ extension SharePartition {
         recordFirstDelivery(acquisition.acquired[acquisition.acquired.count - 1].first..<end)
     }
 
-    /// Returns the range in which the first record of `part` was first acquired. Returns `part` if an earlier leader
-    /// delivered that record.
+    /// Returns the range in which the first record of `part` was first acquired. Returns `part` if that range is
+    /// unknown.
     private func firstDelivery(of part: Range<Offset>) -> Range<Offset> {
         let index = firstDeliveries.firstIndexAfter { $0.upperBound > part.lowerBound }
         return firstDeliveries[index...].first.flatMap { $0.contains(part.lowerBound) ? $0 : nil }

@@ -36,7 +36,8 @@ public struct SharePartition: Sendable {
     var inFlightBatches = InFlightBatches()
     /// A search hint: no record below this offset is available.
     var searchFrom: Offset
-    /// The ranges in which the in-flight records were first acquired, in offset order. They are not persisted.
+    /// The ranges in which the in-flight records were first acquired, in offset order. They are not persisted, so
+    /// each stored state batch counts as one range, as in Kafka.
     var firstDeliveries: [Range<Offset>] = []
 
     /// The acknowledgement requests that wait for the next state write.
@@ -69,6 +70,7 @@ public struct SharePartition: Sendable {
             if batch.first > endOffset { append(endOffset..<batch.first, .available, 0) }
             let end = min(batch.end, log.upperBound)
             append(batch.first..<end, batch.outcome.state, max(batch.deliveryCount, 0))
+            firstDeliveries.append(batch.first..<end)
         }
         if startOffset < log.lowerBound { logStartMoved(to: log.lowerBound) }
         dropFinished()

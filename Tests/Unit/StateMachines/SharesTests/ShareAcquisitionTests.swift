@@ -140,7 +140,7 @@ struct ShareAcquisitionTests {
             #expect(fixture.fetch("a") == ["0-15×\(delivery)"])
             fixture.advanceTime(.seconds(30))
         }
-        #expect(fixture.failOver().fetch("a") == ["0-0×4"], "a new leader halves the log batch")
+        #expect(fixture.failOver().fetch("a") == ["0-7×4"], "a new leader halves the stored batch")
         fixture.append(4)
         let fetches = (1...3).map { _ in fixture.fetch("a") }
         #expect(fetches == [["0-7×4"], ["8-15×4"], ["16-19×1"]])
