@@ -36,9 +36,7 @@ extension GroupCoordinatorShard {
             return handleKeepAlive(request, ticket, &context)
         }
         var draft = try draft(for: request, context)
-        let id =
-            request.memberID.isEmpty
-            ? Identifier(UUID.random { context.random.next() }.description) : request.memberID
+        let id = request.memberID.isEmpty ? context.generateMemberID() : request.memberID
         let isReplaced = try validateMember(id, request, &draft, context)
         if let syntaxError = request.patternSyntaxError {
             throw GroupRequestError(

@@ -42,7 +42,7 @@ extension GroupCoordinatorShard {
         if let instance = request.instanceID {
             (id, isReplaced) = try resolveStaticMember(instance, request, &draft, &context)
         } else if request.memberID.isEmpty {
-            id = context.generateMemberID(prefix: request.client.id)
+            id = context.generateMemberID()
             isReplaced = false
             if request.requiresKnownMemberID {
                 // KIP-394. The ID is not stored, because a join with an unknown ID is treated as a new member.
@@ -92,7 +92,7 @@ extension GroupCoordinatorShard {
             try draft.group.checkInstance(instance, is: request.memberID)
             return (request.memberID, false)
         }
-        let id = context.generateMemberID(prefix: instance)
+        let id = context.generateMemberID()
         guard let old = draft.group.staticMembers[instance].flatMap({ draft.group.members[$0] })
         else { return (id, false) }
         draft.replaceStaticMember(old, to: id)

@@ -92,6 +92,8 @@ extension ConsumerHeartbeat {
         topics = wire.subscribedTopicNames
         pattern = wire.subscribedTopicRegex
         assignor = wire.serverAssignor
+        // A joining member must send an empty list. A list of topics without partitions is as invalid as no list.
+        guard wire.memberEpoch != 0 || wire.topicPartitions?.isEmpty == true else { return }
         owned = wire.topicPartitions.map { topics in
             PartitionSet(topics.map { (TopicID($0.topicID), $0.partitions) })
         }

@@ -59,6 +59,11 @@ struct GroupEventContext {
     /// Schedules a group timer to fire at `due`.
     mutating func setTimer(_ subject: GroupTimer, at due: Instant) { timers.append((due, subject)) }
 
+    /// Generates a member ID for a consumer group, which is a random UUID without a prefix.
+    mutating func generateMemberID() -> Identifier {
+        Identifier(UUID.random { random.next() }.description)
+    }
+
     /// Generates a unique member ID from a human-readable prefix and a random UUID.
     ///
     /// The prefix is truncated if necessary, so that the id fits in a protocol string.

@@ -40,7 +40,7 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
     public func validationError(assignors: [String]) -> ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
-        if memberID.isEmpty, !isJoining || generatesMemberID {
+        if memberID.isEmpty, epoch > 0 || epoch == MemberEpoch.leave || generatesMemberID {
             return invalid("MemberId can't be empty.")
         }
         if instanceID?.isEmpty == true { return invalid("InstanceId can't be empty.") }

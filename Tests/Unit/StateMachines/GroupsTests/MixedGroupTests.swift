@@ -228,7 +228,7 @@ struct MixedGroupTests {
         var late = FakeClassicConsumer()
         fixture.join(&late)
         #expect(late.error == .none)
-        #expect(late.id.hasPrefix("c-"))
+        #expect(late.id.utf8.count == 22, "as in Kafka, the ID is a UUID without the client ID")
         #expect(late.count == 0)
         fixture.sendHeartbeat(&new)
         fixture.sendHeartbeat(&new)
