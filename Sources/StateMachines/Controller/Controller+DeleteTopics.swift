@@ -28,6 +28,16 @@ public struct TopicDeletionResult: Sendable {
     }
 }
 
+extension TopicDeletionResult {
+    fileprivate init(repeated selector: TopicSelector) {
+        let error = ControllerError(.invalidRequest, "The request lists the topic more than once.")
+        switch selector {
+        case .name(let name): self.init(name: name, id: .zero, error: error)
+        case .id(let id): self.init(name: nil, id: id, error: error)
+        }
+    }
+}
+
 extension Controller {
     /// Handles DeleteTopics. Each topic succeeds or fails independently. A deleted topic is retained, so that it can be
     /// undeleted.
@@ -47,9 +57,15 @@ extension Controller {
         var draft = draft
         // Detect duplicates by id, because a request may refer to one topic both by name and by id.
         let duplicates = DuplicateDetector(topics.compactMap { topic($0)?.id })
+        let selectors = DuplicateDetector(topics)
         var results: [TopicDeletionResult] = []
         var remainingBytes = Self.retainedBytesPerRequestMax
         for reference in topics {
+            // As in Kafka, a repeated name or ID is rejected before the topic is authorized or looked up.
+            guard !selectors.isRepeated(reference) else {
+                results.append(TopicDeletionResult(repeated: reference))
+                continue
+            }
             results.append(
                 authorizationFailure(of: reference, isAllowed)
                     ?? delete(reference, duplicates, isWithinQuota, in: &draft) {

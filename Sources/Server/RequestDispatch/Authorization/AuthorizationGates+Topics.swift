@@ -115,20 +115,35 @@ extension AuthorizationGate {
                 access.authorize(.create, .topic, $0.name)
             }
             return .partiallyDenied { response in
-                response.topics += denied.map {
-                    .init(
-                        name: $0.name, errorCode: .topicAuthorizationFailed,
-                        errorMessage: "Authorization failed.")
+                response.topics += denials(of: denied.map(\.name)).map {
+                    .init(name: $0.name, errorCode: $0.error.code, errorMessage: $0.error.message)
                 }
             }
         },
         // The controller authorizes each topic, because only it can reliably resolve topic IDs.
         .deleteTopics: .passThrough,
-        .createPartitions: .perEntry(
-            CreatePartitionsRequest.self, \.topics, \.results,
-            allowIf: { $2.authorize(.alter, .topic, $0.name) },
-            else: { .init(name: $0.name, errorCode: .topicAuthorizationFailed) }),
+        .createPartitions: .checking(CreatePartitionsRequest.self) { request, _, access in
+            let denied = request.topics.extractDenied { access.authorize(.alter, .topic, $0.name) }
+            guard !denied.isEmpty else { return .allowed }
+            return .partiallyDenied { response in
+                response.results += denials(of: denied.map(\.name)).map {
+                    .init(name: $0.name, errorCode: $0.error.code, errorMessage: $0.error.message)
+                }
+            }
+        },
     ]
+
+    /// Returns one error for each denied topic. Kafka rejects a repeated name before it authorizes the topic.
+    private static func denials(of names: [Identifier]) -> [(
+        name: Identifier, error: ControllerError
+    )] {
+        let counts = Dictionary(names.map { ($0, 1) }, uniquingKeysWith: +)
+        return names.lastOfEach { $0 }.map { name in
+            counts[name] == 1
+                ? (name, ControllerError(.topicAuthorizationFailed, "Authorization failed."))
+                : (name, ControllerError(.invalidRequest, "Duplicate topic name."))
+        }
+    }
 }
 
 extension RequestAuthorizer {
