@@ -19,7 +19,8 @@ enum AlterPartitionReassignmentsHandler {
                     to: partition.replicas.map { $0.map { BrokerID($0) } })
             }
         }
-        let mayChangeFactor = request.allowReplicationFactorChange
+        // Kafka responds to a request without topics with the default value.
+        let mayChangeFactor = request.allowReplicationFactorChange || request.topics.isEmpty
         driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
             var memory = PartitionMemoryCheck(on: nil, image: controller.image)
             return controller.reassign(

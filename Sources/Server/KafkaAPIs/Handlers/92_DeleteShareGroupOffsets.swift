@@ -39,7 +39,8 @@ enum DeleteShareGroupOffsetsHandler {
             let id = image.topicID(named: topic.topicName)
             let hasNoOffsets = id != nil && codes[index] == .unknownTopicOrPartition
             return .init(
-                topicName: topic.topicName, topicID: (id ?? .zero).uuid, errorCode: codes[index],
+                topicName: topic.topicName, topicID: hasNoOffsets ? .zero : (id ?? .zero).uuid,
+                errorCode: codes[index],
                 errorMessage: hasNoOffsets ? "There is no offset information to delete." : nil)
         }
         return response
