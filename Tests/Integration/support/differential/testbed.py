@@ -250,6 +250,10 @@ class Testbed:
         if self.running and self.coordinator_placement() != self.placement:
             raise Disturbed("A leader or an ISR of an internal topic has changed without a fault.")
 
+    def is_compactable(self, node, topic, end):
+        """Returns true if the node's cleaner may compact the first partition of a topic up to the offset `end`."""
+        return True
+
     def inject(self, fault):
         node = self.cluster.nodes[fault.node]
         self.admin.close()
