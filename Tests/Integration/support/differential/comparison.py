@@ -19,6 +19,8 @@ class Difference:
     martlet: object
     # Kafka's and Martlet's observation of the step.
     observations: tuple
+    # Kafka's observations of the earlier steps.
+    earlier: tuple = ()
 
     @property
     def step(self):
@@ -89,7 +91,7 @@ def first_difference(history, kafka, martlet, tally=None):
             failures = (each.get("Failure") for each in observations)
             unequal = [(("Failure",), *failures)]
         for path, *values in unequal:
-            difference = Difference(history, index, path, *values, observations)
+            difference = Difference(history, index, path, *values, observations, tuple(kafka[:index]))
             entry = permitted.entry_for(difference)
             if entry is None:
                 return difference

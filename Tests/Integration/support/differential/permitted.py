@@ -12,7 +12,8 @@ from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, re
 
 ABSENT, CLOSED = "<absent>", "connection closed"
 UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
-OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID = 45, 87, 111
+OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID, INVALID_REQUIRED_ACKS = 45, 87, 111, 21
+PRODUCER_FENCED = 90
 # The timestamp in ListOffsets that selects the record with the largest timestamp.
 MAX_TIMESTAMP = -3
 # These fields contain sentences for people.
@@ -61,6 +62,13 @@ def follows(difference, predicate):
     return any(isinstance(step, Request) and predicate(step) for step in difference.history.steps[1 : difference.index])
 
 
+def earlier_responses(difference, predicate):
+    """Returns Kafka's responses to the earlier requests that satisfy `predicate`."""
+    steps = zip(difference.history.steps, difference.earlier)
+    responses = (each.get("Response") for step, each in steps if isinstance(step, Request) and predicate(step))
+    return [each for each in responses if isinstance(each, dict)]
+
+
 def is_addition(difference):
     if difference.api == "ApiVersions":
         return difference.kafka == ABSENT or (
@@ -96,12 +104,13 @@ def has_resent_endpoints(difference):
     return is_endpoint and any(isinstance(step, Fault) for step in difference.history.steps[: difference.index])
 
 
-def throws_in_kafka(difference, *apis):
-    """Returns true if Kafka reacts to a request with an unhandled exception."""
-    response = difference.observations[0].get("Response")
-    return (
-        difference.api in apis and isinstance(response, dict) and UNKNOWN_SERVER_ERROR in schemas.error_codes(response)
+def throws_in_kafka(difference):
+    """Returns true if Kafka reacts to a request with an unhandled exception, and Martlet with a specific result."""
+    responses = (each.get("Response") for each in difference.observations)
+    kafka, martlet = (
+        isinstance(each, dict) and UNKNOWN_SERVER_ERROR in schemas.error_codes(each) for each in responses
     )
+    return kafka and not martlet and difference.api in (*THROWING_WITHOUT_EFFECT, *THROWING_WITH_EFFECT)
 
 
 def has_unknown_magic(difference):
@@ -128,14 +137,34 @@ def produces_twice(difference):
 
 
 def is_rejected_for_earlier_sequence(difference):
-    def goes_back(step):
-        batches = [value for name, value in schemas.walk(step.fields) if isinstance(value, Batch)]
-        return step.actor == difference.step.actor and any(
-            each.is_transactional and each.sequence_gap < 0 for each in batches
-        )
+    """Returns true if only Kafka rejects a batch, and has also rejected the partition's latest transactional batch."""
 
-    is_rejected = difference.is_error(OUT_OF_ORDER_SEQUENCE_NUMBER) and difference.martlet == 0
-    return is_rejected and follows(difference, goes_back)
+    def batches(step):
+        values = schemas.walk(step.fields) if isinstance(step, Request) else ()
+        return [value for _, value in values if isinstance(value, Batch)]
+
+    def is_verified(step):
+        return any(each.is_transactional and each.sequence in partitions for each in batches(step))
+
+    if not (difference.is_error(OUT_OF_ORDER_SEQUENCE_NUMBER) and difference.martlet == 0):
+        return False
+    partitions = {each.sequence for each in batches(difference.step)}
+    return any(map(schemas.error_codes, earlier_responses(difference, is_verified)[-1:]))
+
+
+def has_invalid_acks_in_transaction(difference):
+    is_transactional = any(getattr(each, "is_transactional", False) for each in values_of(difference, "Records"))
+    return difference.is_error() and difference.martlet == INVALID_REQUIRED_ACKS and is_transactional
+
+
+def changes_topology_of_empty_group(difference):
+    is_accepted = difference.api == "StreamsGroupHeartbeat" and difference.is_error(42) and difference.martlet == 0
+    topology = is_accepted and difference.step.fields.get("Topology")
+    return (
+        topology
+        and follows(difference, lambda step: step.fields.get("Topology") not in (None, topology))
+        and follows(difference, lambda step: step.api == difference.api and step.fields["MemberEpoch"] == -1)
+    )
 
 
 def is_grouped_differently(difference):
@@ -143,7 +172,8 @@ def is_grouped_differently(difference):
     is_entry = difference.path[-1].startswith("[") and ABSENT in (difference.kafka, difference.martlet)
     is_irregular = has_repeated_element(difference) or [] in values_of(difference, "Partitions")
     if difference.api == "Fetch":
-        return is_entry and any(key.endswith("+") for key in difference.observations[0]["Response"]["Responses"])
+        topics = (key for each in difference.observations for key in each["Response"]["Responses"])
+        return is_entry and any(key.endswith("+") for key in topics)
     return difference.api in IRREGULARLY_GROUPED and is_entry and is_irregular
 
 
@@ -192,6 +222,46 @@ def finds_deleted_record(difference):
     return is_largest and is_skipped and follows(difference, lambda step: step.api == "DeleteRecords")
 
 
+def shows_group_of_failed_commit(difference):
+    """Returns true if only Martlet shows a simple group after an offset commit in which every partition has failed."""
+    if difference.api == "ListGroups":
+        is_shown = difference.kafka == ABSENT and difference.martlet["ProtocolType"] == ""
+    elif difference.api == "DescribeGroups" and len(difference.path) > 3:
+        is_shown = [difference.ancestor(side, 3)["GroupState"] for side in (0, 1)] == ["Dead", "Empty"]
+    else:
+        return False
+
+    def commits_to_group(step):
+        return step.api.endswith("OffsetCommit") and f"[{step.fields['GroupId']}]" in difference.path
+
+    responses = earlier_responses(difference, commits_to_group)
+    codes = [code for each in responses for name, code in schemas.walk(each) if name == "ErrorCode"]
+    return is_shown and bool(responses) and all(codes)
+
+
+def follows_repeated_protocol(difference):
+    def repeats_protocol(step):
+        names = [each["Name"] for each in step.fields["Protocols"]] if step.api == "JoinGroup" else []
+        return len(set(names)) < len(names)
+
+    return difference.api == "JoinGroup" and difference.is_error(23) and follows(difference, repeats_protocol)
+
+
+def ends_transaction_of_successor(difference):
+    def is_successor(step):
+        return step.api == "EndTxn" and step.version < 5 and step.actor != difference.step.actor
+
+    is_fenced = difference.api == "EndTxn" and difference.is_error(0) and difference.martlet == PRODUCER_FENCED
+    return is_fenced and difference.step.version >= 5 and follows(difference, is_successor)
+
+
+def is_throttled_redelivery(difference):
+    """Returns true if both systems deliver records for the fourth time or later, in a second share session."""
+    counts = [[n for name, n in schemas.walk(side) if name == "DeliveryCount"] for side in difference.observations]
+    is_throttled = difference.api == "ShareFetch" and all(each and min(each) > 3 for each in counts)
+    return is_throttled and follows(difference, lambda step: step.fields.get("ShareSessionEpoch") == -1)
+
+
 def is_telemetry_on_second_connection(difference):
     def is_on_other_connection(step):
         return "Telemetry" in step.api and step.is_restricted != difference.step.is_restricted
@@ -204,6 +274,10 @@ IRREGULARLY_GROUPED = (
     *("OffsetCommit", "TxnOffsetCommit", "OffsetDelete", "AddPartitionsToTxn", "AlterShareGroupOffsets"),
     *("DescribeShareGroupOffsets", "DeleteShareGroupOffsets"),
 )
+# After Kafka's exception in one of the first APIs, both systems still have the same state.
+THROWING_WITHOUT_EFFECT = ("Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "DescribeTopicPartitions")
+THROWING_WITHOUT_EFFECT += ("WriteTxnMarkers", "CreateDelegationToken")
+THROWING_WITH_EFFECT = ("JoinGroup", "AlterShareGroupOffsets", "ShareFetch", "ShareAcknowledge")
 REPEATED_WRITE = "A topic or partition that Produce lists twice, or an entity that AlterClientQuotas lists twice"
 UNHANDLED_EXCEPTION = "A request at which Kafka throws an unhandled exception"
 
@@ -250,16 +324,8 @@ PERMITTED = (
         lambda d: d.field == "AbortedTransaction" and d.martlet == ABSENT,
         Scope.HISTORY,
     ),
-    Entry(
-        UNHANDLED_EXCEPTION,
-        lambda d: throws_in_kafka(d, "Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "WriteTxnMarkers"),
-        Scope.STEP,
-    ),
-    Entry(
-        UNHANDLED_EXCEPTION,
-        lambda d: throws_in_kafka(d, "JoinGroup", "AlterShareGroupOffsets", "ShareFetch", "ShareAcknowledge"),
-        Scope.HISTORY,
-    ),
+    Entry(UNHANDLED_EXCEPTION, lambda d: throws_in_kafka(d) and d.api in THROWING_WITHOUT_EFFECT, Scope.STEP),
+    Entry(UNHANDLED_EXCEPTION, throws_in_kafka, Scope.HISTORY),
     Entry(UNHANDLED_EXCEPTION, lambda d: has_unknown_magic(d) or is_unanswered(d), Scope.HISTORY),
     Entry(
         REPEATED_WRITE,
@@ -276,6 +342,37 @@ PERMITTED = (
         "The grouping of results for a repeated topic, or for a topic without partitions",
         is_grouped_differently,
         Scope.STEP,
+    ),
+    Entry("A transactional Produce request with an invalid `acks`", has_invalid_acks_in_transaction, Scope.HISTORY),
+    Entry("A streams group without members", changes_topology_of_empty_group, Scope.HISTORY),
+    Entry("A group whose offset commits have all failed", shows_group_of_failed_commit),
+    Entry("A JoinGroup request that lists a protocol twice", follows_repeated_protocol, Scope.HISTORY),
+    Entry(
+        "Transaction markers and aborted records in a partition that a share group consumes",
+        lambda d: d.api == "ShareFetch" and follows(d, lambda step: step.api == "WriteTxnMarkers"),
+        Scope.HISTORY,
+    ),
+    Entry(
+        "A topic that the principal may not describe",
+        lambda d: (
+            (d.api, d.field) == ("AlterShareGroupOffsets", "TopicId")
+            and TOPIC_AUTHORIZATION_FAILED in schemas.error_codes(d.ancestor(0, 3))
+        ),
+    ),
+    Entry(
+        "The EndTxn request of a fenced KIP-890 producer, after a successor with the older protocol has ended a"
+        " transaction",
+        ends_transaction_of_successor,
+        Scope.HISTORY,
+    ),
+    Entry(
+        "The size of a throttled redelivery after the last share session was closed",
+        is_throttled_redelivery,
+        Scope.HISTORY,
+    ),
+    Entry(
+        "A DescribeTopicPartitions cursor near the largest partition number",
+        lambda d: d.field == "NextCursor" and d.martlet is None and d.kafka["PartitionIndex"] < 0,
     ),
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
     Entry("The assignments after a consumer group's downgrade", is_assignment_after_downgrade, Scope.HISTORY),
