@@ -142,6 +142,18 @@ class Volumes(ComposeTest):
         self.wait_until("healthy", "kafka")
         self.assertIn("kept", self.execute("kafka", f"{self.TOPICS} --list").stdout)
 
+    def test_a_node_does_not_start_empty_if_an_anonymous_volume_hides_its_log_directory(self):
+        self.up("hidden-directory.yaml", "visible")
+        self.wait_until("healthy", "visible")
+        self.execute("visible", f"{self.TOPICS} --create --topic kept")
+        self.compose("stop", "visible")
+        self.compose("up", "-d", "hidden")
+        self.wait_until("exited 1", "hidden")
+        self.assertIn("set the log directory to /mnt/kafka/data", self.logs("hidden"))
+        self.compose("start", "visible")
+        self.wait_until("healthy", "visible")
+        self.assertIn("kept", self.execute("visible", f"{self.TOPICS} --list").stdout)
+
 
 class StartCommands(ComposeTest):
     def start(self, service):

@@ -62,6 +62,7 @@ struct ContainerConfiguration {
         // Start scripts append settings to this file, which Bitnami's image generates from the variables.
         let isAppendix = file?.path == otherPaths[0] && file?.properties["process.roles"] == nil
         if file == nil || isAppendix || zooKeeperClaim != nil { try applyDefaults() }
+        for directory in directories { try host.rejectHidden(directory) }
         restoreListenerPrefixes()
         try loadBitnamiJAASFile()
         if !ignoresVariables, environment.hasBitnamiVariables { try applyBitnamiSecurity() }

@@ -17,6 +17,8 @@ struct ContainerHost {
     /// Returns a new random string that is fit for a password.
     var makeSecret: () -> String
 
+    private static let debeziumVolume = "/kafka/data"
+
     /// Returns the host name, mounts and files of the container or machine that this process runs in.
     static func current(_ host: ToolContext) throws(ToolFailure) -> ContainerHost {
         let entropy = LinuxEntropy()
@@ -53,7 +55,7 @@ struct ContainerHost {
             (["/tmp/kafka-logs"], "/tmp/kafka-logs"),
         ]
         // The image declares Debezium's volume as well as its own, so both paths are always mount points.
-        let (own, debezium) = ("/var/lib/kafka/data", "/kafka/data")
+        let (own, debezium) = ("/var/lib/kafka/data", Self.debeziumVolume)
         let isOnlyNamedVolume =
             mountPoints.contains(debezium) && !anonymousVolumes.contains(debezium)
             && anonymousVolumes.contains(own)
@@ -61,5 +63,29 @@ struct ContainerHost {
             return "\(debezium)/\(nodeID)"
         }
         return layouts.first { !mountPoints.isDisjoint(with: $0.0) }?.1 ?? own
+    }
+
+    /// Throws if the anonymous volume at `/kafka/data` hides a part of a log directory in a volume at `/kafka`.
+    ///
+    /// Of the other images, only Debezium's declares that anonymous volume. With the rest, the data is in the volume at
+    /// `/kafka`, and this node would start without that data.
+    func rejectHidden(_ directory: String) throws(ToolFailure) {
+        guard mountPoints.contains("/kafka"), anonymousVolumes.contains(Self.debeziumVolume) else {
+            return
+        }
+        let path = "/" + directory.split(separator: "/").joined(separator: "/")
+        let remedy =
+            "Mount the volume at /mnt/kafka instead of /kafka, and set the log directory to /mnt\(path)."
+        if path == "/kafka" {
+            throw .failed(
+                "The log directory /kafka cannot be used, because this image declares a volume at "
+                    + "/kafka/data. \(remedy) Also remove the empty directory `data`, which the "
+                    + "container engine has created in the volume and which Kafka would reject.")
+        }
+        guard (path + "/").hasPrefix(Self.debeziumVolume + "/"), !exists(path + "/meta.properties")
+        else { return }
+        throw .failed(
+            "The log directory \(path) cannot be used, because this image declares a volume at "
+                + "/kafka/data, which hides that part of the volume at /kafka. \(remedy)")
     }
 }

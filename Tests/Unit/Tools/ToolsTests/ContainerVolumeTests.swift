@@ -89,6 +89,25 @@ struct ContainerVolumeTests {
         }
     }
 
+    @Test func `a log directory is rejected if an anonymous volume hides it in a volume at /kafka`()
+    {
+        func isRejected(_ directory: String, files: [String: String] = [:]) -> Bool {
+            let host = ContainerHost.example(
+                files: files, mounts: declaredVolumes.union(["/kafka"]),
+                anonymousVolumes: declaredVolumes)
+            do {
+                _ = try ContainerConfiguration(
+                    variables: ["KAFKA_LOG_DIRS": directory], mountedPaths: [], host: host)
+                return false
+            } catch { return "\(error)".contains("Mount the volume at /mnt/kafka") }
+        }
+        for directory in ["/kafka", "/kafka/data/", "/kafka/data/1"] {
+            #expect(isRejected(directory))
+        }
+        for directory in ["/kafka/logs", "/kafka/data-1"] { #expect(!isRejected(directory)) }
+        #expect(!isRejected("/kafka/data/1", files: ["/kafka/data/1/meta.properties": ""]))
+    }
+
     // MARK: Files and variables
 
     @Test func `only the settings after the image's defaults count as a mounted file`() throws {
