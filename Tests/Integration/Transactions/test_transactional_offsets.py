@@ -246,8 +246,10 @@ class TransactionalOffsets(GroupCase):
     def test_invalid_txn_offset_commit_is_rejected_and_stores_no_offset(self):
         self.assertEqual(self.commit(5, topic="nowhere"), UNKNOWN_TOPIC)
         self.assertEqual(self.commit(5, partition=77), UNKNOWN_TOPIC)
-        self.assertEqual(self.commit(5, text="x" * (TEXT + 1)), METADATA_TOO_LARGE)
         self.assertEqual(self.commit(5, generation=3, member="m"), ILLEGAL_GENERATION)
+        self.assertEqual(self.commit(5, text="x" * (TEXT + 1)), METADATA_TOO_LARGE)
+        # As in Kafka, the previous request has created the group.
+        self.assertEqual(self.commit(5, generation=3, member="m"), UNKNOWN_MEMBER)
         self.assertEqual(self.fetched(), (NONE, -1))
         self.assertEqual(self.end(topic="nowhere"), UNKNOWN_TOPIC)
         self.assertEqual(self.end(partition=77), UNKNOWN_TOPIC)
