@@ -381,7 +381,7 @@ interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mi
 differential: ## run generated histories on the Apache Kafka in KAFKA_HOME and on Martlet, and compare the responses; SEEDS=a-b BINARY=path TRANSCRIPTS=directory
 	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
 	@$(MAKE) --no-print-directory $(if $(BINARY),,executables) core-python
-	KAFKA_HOME='$(KAFKA_HOME)' MARTLET_HISTORIES=$(or $(SEEDS),1001-1100) MARTLET_TRANSCRIPTS='$(TRANSCRIPTS)' \
+	KAFKA_HOME='$(KAFKA_HOME)' MARTLET_HISTORIES='$(or $(SEEDS),1001-1100)' MARTLET_TRANSCRIPTS='$(TRANSCRIPTS)' \
 	  $(PYTEST) --capture=no --time-limit=14400 --binary=$(or $(BINARY),$(TESTED)) Tests/Interop/test_differential.py
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.

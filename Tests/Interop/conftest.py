@@ -16,7 +16,7 @@ def pytest_configure(config):
 
 
 def pytest_terminal_summary(terminalreporter):
-    if distribution.version():
+    if distribution.version() and terminalreporter.stats.keys() & {"passed", "failed"}:
         terminalreporter.write_line(f"The interoperability tests ran against Apache Kafka {distribution.version()}.")
 
 

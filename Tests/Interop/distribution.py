@@ -152,6 +152,6 @@ if __name__ == "__main__":
     if reason := missing_prerequisite():
         sys.exit(
             f"The interoperability tests DID NOT RUN: {reason}.\n"
-            "They need a JDK and an extracted Apache Kafka 4.x distribution: make interop KAFKA_HOME=DIRECTORY"
+            "They need a JDK and an extracted Apache Kafka 4.x distribution. Add KAFKA_HOME=DIRECTORY to the command."
         )
     print(f"Apache Kafka {version()}")

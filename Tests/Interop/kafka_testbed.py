@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 
 from mixed_cluster import KAFKA, MixedCluster
 from support.clients import schemas
@@ -9,8 +10,16 @@ from support.differential import fields
 from support.differential.recordings import TranscriptCache
 from support.differential.testbed import Testbed, settings, wait_until
 
-FIRST_SEED, _, LAST_SEED = os.environ.get("MARTLET_HISTORIES", "1001-1030").partition("-")
-SEEDS = range(int(FIRST_SEED), int(LAST_SEED or FIRST_SEED) + 1)
+
+def seed_range(text):
+    """Parses `7` or `1-100`. An empty range is an error, because a run without histories would pass."""
+    match = re.fullmatch(r"(\d+)(?:-(\d+))?", text)
+    if not match or not (seeds := range(int(match[1]), int(match[2] or match[1]) + 1)):
+        raise ValueError(f"The seeds must be one number or an ascending range, such as 2001-2200, but are {text!r}.")
+    return seeds
+
+
+SEEDS = seed_range(os.environ.get("MARTLET_HISTORIES", "1001-1030"))
 CACHE = TranscriptCache(directory) if (directory := os.environ.get("MARTLET_TRANSCRIPTS")) else None
 
 
