@@ -412,7 +412,7 @@ class Execution:
         end = self.read(self.leader(topic, 0), topic, 0)["HighWatermark"]
         replicas = self.bindings.partitions[topic, 0]["IsrNodes"]
         # The headers of the remaining batches would differ after a compaction of a part of the closed segments.
-        wait_until("the checkpoint", lambda: all(self.testbed.is_compactable(node, name, end - 1) for node in replicas))
+        wait_until("the checkpoint", lambda: all(self.testbed.is_compactable(node, name, end) for node in replicas))
         with self.topic_configs(name, CLEANUP_CONFIGS[policy]):
             for node in replicas:
                 wait_until("the cleanup", lambda: is_clean(node))

@@ -251,7 +251,7 @@ class Testbed:
             raise Disturbed("A leader or an ISR of an internal topic has changed without a fault.")
 
     def is_compactable(self, node, topic, end):
-        """Returns true if the node's cleaner may compact the first partition of a topic up to the offset `end`."""
+        """Returns true if the node's cleaner may compact all closed segments of partition 0, which ends at `end`."""
         return True
 
     def inject(self, fault):
