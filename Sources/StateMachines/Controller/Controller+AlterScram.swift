@@ -51,6 +51,12 @@ extension Controller {
             }
         }
         for alteration in alterations where errors[alteration.key.user] == nil {
+            // Kafka detects an empty password last, and returns this code.
+            if case .set(let record) = alteration, record.storedKey.isEmpty {
+                errors[alteration.key.user] = ControllerError(
+                    .unknownServerError, "The salted password must not be empty")
+                continue
+            }
             draft.append(alteration.record)
         }
         return ControllerResult(draft.records, users.sorted().map { ($0, errors[$0]) })
@@ -81,10 +87,6 @@ extension Controller {
                     .unacceptableCredential,
                     "Too \(amount) iterations: \(record.iterations). The allowed range is "
                         + "\(allowed.lowerBound) to \(allowed.upperBound).")
-            }
-            guard !record.storedKey.isEmpty else {
-                // Kafka returns this code.
-                throw ControllerError(.unknownServerError, "The salted password must not be empty")
             }
             guard record.salt.count <= Self.saltCountMax else {
                 throw ControllerError(

@@ -37,7 +37,10 @@ extension GroupCoordinatorShard {
         let identity = request.memberIdentity
         if request.groupID.isEmpty { return .invalidGroupId }
         if shares.has(request.groupID) { return .groupIdNotFound }
-        if identity.isAnonymous { return nil }
+        // As in Kafka, a consumer group or a streams group accepts only -1 as the epoch of an anonymous producer.
+        if identity.isAnonymous, identity.generation == -1 || classic[request.groupID] != nil {
+            return nil
+        }
         if let group = classic[request.groupID] {
             if identity.generation < 0, group.phase == .empty { return nil }
             return group.validateMemberAndGeneration(identity)
