@@ -262,6 +262,20 @@ def is_throttled_redelivery(difference):
     return is_throttled and follows(difference, lambda step: step.fields.get("ShareSessionEpoch") == -1)
 
 
+def follows_fault_in_static_rebalance(difference):
+    """Returns true if a fault has interrupted a rebalance between a static member's join and the assignment."""
+    is_rebalancing = False
+    for step, observation in zip(difference.history.steps, difference.earlier):
+        if isinstance(step, Fault) and is_rebalancing:
+            return difference.api in CLASSIC_GROUP_APIS
+        is_rebalancing |= (
+            isinstance(step, Request) and step.api == "JoinGroup" and bool(step.fields.get("GroupInstanceId"))
+        )
+        syncs = (each for name, each in observation.items() if name.startswith("SyncGroup") and each != CLOSED)
+        is_rebalancing &= all(each["ErrorCode"] for each in syncs)
+    return False
+
+
 def is_telemetry_on_second_connection(difference):
     def is_on_other_connection(step):
         return "Telemetry" in step.api and step.is_restricted != difference.step.is_restricted
@@ -278,6 +292,7 @@ IRREGULARLY_GROUPED = (
 THROWING_WITHOUT_EFFECT = ("Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "DescribeTopicPartitions")
 THROWING_WITHOUT_EFFECT += ("WriteTxnMarkers", "CreateDelegationToken")
 THROWING_WITH_EFFECT = ("JoinGroup", "AlterShareGroupOffsets", "ShareFetch", "ShareAcknowledge")
+CLASSIC_GROUP_APIS = ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", "DescribeGroups", "ListGroups")
 REPEATED_WRITE = "A topic or partition that Produce lists twice, or an entity that AlterClientQuotas lists twice"
 UNHANDLED_EXCEPTION = "A request at which Kafka throws an unhandled exception"
 
@@ -374,6 +389,7 @@ PERMITTED = (
         "A DescribeTopicPartitions cursor near the largest partition number",
         lambda d: d.field == "NextCursor" and d.martlet is None and d.kafka["PartitionIndex"] < 0,
     ),
+    Entry("A static member that restarts during a rebalance", follows_fault_in_static_rebalance, Scope.HISTORY),
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
     Entry("The assignments after a consumer group's downgrade", is_assignment_after_downgrade, Scope.HISTORY),
     Entry("ListOffsets for the largest timestamp, if DeleteRecords has removed that record", finds_deleted_record),
