@@ -31,18 +31,37 @@ enum DescribeShareGroupOffsetsHandler {
             finish(requestedGroups.map { errorEntry($0, .unsupportedVersion) })
             return
         }
+        let shard = scope.shard
         GroupCoordinatorQuery<Group>.run(
-            on: scope.shard.coordinatorManager, requestedGroups.map(\.groupID)
+            on: shard.coordinatorManager, requestedGroups.map(\.groupID)
         ) { index, error in
             errorEntry(requestedGroups[index], error)
         } query: { coordinator, index, reply in
             let requestedGroup = requestedGroups[index]
             coordinator.whenCommitted(requestedGroup.groupID) { error in
                 guard error == .none else { return reply(errorEntry(requestedGroup, error)) }
-                describe(requestedGroup, coordinator, access, reply)
+                let topics =
+                    listedTopics(of: requestedGroup, coordinator.context.image, access)
+                    ?? initializedTopics(to: coordinator, requestedGroup.groupID).filter {
+                        access.canSee(.topic, $0.name)
+                    }
+                describe(requestedGroup.groupID, topics, coordinator.coordinatorManager, reply)
             }
-        } finish: {
-            finish($0)
+        } finish: { groups in
+            // As in Kafka, any broker describes the partitions that a request lists.
+            let results = ResultCollector<Group>(count: groups.count, finish: finish)
+            for (index, group) in groups.enumerated() {
+                guard group.errorCode == .notCoordinator,
+                    let topics = listedTopics(
+                        of: requestedGroups[index], shard.context.image, access)
+                else {
+                    results.record(index, group)
+                    continue
+                }
+                describe(group.groupID, topics, shard.coordinatorManager) {
+                    results.record(index, $0)
+                }
+            }
         }
     }
 
@@ -50,29 +69,28 @@ enum DescribeShareGroupOffsetsHandler {
         Group(groupID: requestedGroup.groupID, errorCode: error)
     }
 
+    /// Returns the topics that the request lists for a group, or nil if it selects all topics of the group.
+    private static func listedTopics(
+        of requestedGroup: RequestedGroup, _ image: MetadataImage, _ access: RequestAuthorizer?
+    ) -> [RequestedTopic]? {
+        requestedGroup.topics?.map { topic in
+            let isAllowed = access.mayDescribe(topic: topic.topicName)
+            return RequestedTopic(
+                name: topic.topicName, id: isAllowed ? image.topicID(named: topic.topicName) : nil,
+                partitions: topic.partitions, error: isAllowed ? .none : .topicAuthorizationFailed)
+        }
+    }
+
     private static func describe(
-        _ requestedGroup: RequestedGroup, _ coordinator: GroupCoordinator,
-        _ access: RequestAuthorizer?,
+        _ group: Identifier, _ topics: [RequestedTopic], _ manager: CoordinatorManager,
         _ reply: @escaping (Group) -> Void
     ) {
-        let topics =
-            requestedGroup.topics?.map { topic in
-                let isAllowed = access.mayDescribe(topic: topic.topicName)
-                return RequestedTopic(
-                    name: topic.topicName,
-                    id: isAllowed ? coordinator.context.image.topicID(named: topic.topicName) : nil,
-                    partitions: topic.partitions,
-                    error: isAllowed ? .none : .topicAuthorizationFailed)
-            }
-            ?? initializedTopics(to: coordinator, requestedGroup.groupID).filter {
-                access.canSee(.topic, $0.name)
-            }
         let keys = topics.flatMap { topic in
             topic.id.map { id in topic.partitions.map { PartitionKey(id, $0) } } ?? []
         }
-        coordinator.coordinatorManager.findOffsets(ofShare: requestedGroup.groupID, keys) { found in
+        manager.findOffsets(ofShare: group, keys) { found in
             reply(
-                Group(groupID: requestedGroup.groupID, topics: topics.map { $0.makeEntry(found) }))
+                Group(groupID: group, topics: topics.map { $0.makeEntry(found) }))
         }
     }
 
