@@ -131,6 +131,13 @@ struct ShareAcquisitionTests {
         #expect(fixture.inFlightRange == 2...8, "the delivery count limit is reached")
     }
 
+    @Test func `a new leader redelivers a stored state batch of failing records in halves`() {
+        let batch = StateBatch(Offset(0)..<Offset(16), .available, deliveryCount: 3)
+        let state = ShareState(stateEpoch: 0, startOffset: 0, batches: [batch])
+        let fixture = SharePartitionFixture(log: [1, 3, 10, 16], from: state)
+        #expect(fixture.fetch("a") == ["0-7×4"])
+    }
+
     @Test
     func
         `failing records from several log batches are redelivered in halves of their first delivery`()
@@ -140,7 +147,7 @@ struct ShareAcquisitionTests {
             #expect(fixture.fetch("a") == ["0-15×\(delivery)"])
             fixture.advanceTime(.seconds(30))
         }
-        #expect(fixture.failOver().fetch("a") == ["0-7×4"], "a new leader halves the stored batch")
+        #expect(fixture.failOver().fetch("a") == ["0-0×4"], "a new leader halves the log batch")
         fixture.append(4)
         let fetches = (1...3).map { _ in fixture.fetch("a") }
         #expect(fetches == [["0-7×4"], ["8-15×4"], ["16-19×1"]])
