@@ -170,6 +170,8 @@ def changes_topology_of_empty_group(difference):
 def is_grouped_differently(difference):
     """Returns true if only one response has an entry for a repeated element, or for a topic without partitions."""
     is_entry = difference.path[-1].startswith("[") and ABSENT in (difference.kafka, difference.martlet)
+    # The key of a repeated element ends with a plus sign.
+    is_entry |= any(key.endswith("+") for key in difference.path) and difference.api != "Fetch"
     is_irregular = has_repeated_element(difference) or [] in values_of(difference, "Partitions")
     if difference.api == "Fetch":
         topics = (key for each in difference.observations for key in each["Response"]["Responses"])
@@ -290,7 +292,7 @@ IRREGULARLY_GROUPED = (
 )
 # After Kafka's exception in one of the first APIs, both systems still have the same state.
 THROWING_WITHOUT_EFFECT = ("Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "DescribeTopicPartitions")
-THROWING_WITHOUT_EFFECT += ("WriteTxnMarkers", "CreateDelegationToken")
+THROWING_WITHOUT_EFFECT += ("WriteTxnMarkers", "CreateDelegationToken", "Metadata")
 THROWING_WITH_EFFECT = ("JoinGroup", "AlterShareGroupOffsets", "ShareFetch", "ShareAcknowledge")
 CLASSIC_GROUP_APIS = ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", "DescribeGroups", "ListGroups")
 REPEATED_WRITE = "A topic or partition that Produce lists twice, or an entity that AlterClientQuotas lists twice"
