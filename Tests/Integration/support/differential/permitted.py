@@ -389,7 +389,11 @@ PERMITTED = (
     ),
     Entry(
         "A DescribeTopicPartitions cursor near the largest partition number",
-        lambda d: d.field == "NextCursor" and d.martlet is None and d.kafka["PartitionIndex"] < 0,
+        lambda d: any(
+            name == "NextCursor" and each and each["PartitionIndex"] < 0
+            for name, each in schemas.walk(d.observations[0])
+        ),
+        Scope.STEP,
     ),
     Entry("A static member that restarts during a rebalance", follows_fault_in_static_rebalance, Scope.HISTORY),
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
