@@ -214,6 +214,9 @@ extension Log {
                 "partition": partition, "from": offsets.lowerBound.rawValue,
                 "below": offsets.upperBound.rawValue,
                 "cause": "A segment file was deleted, emptied or shortened.",
+                "effect":
+                    "If all replicas lack only the oldest records, the leader skips them by itself. Other missing "
+                    + "records block consumers until they are repaired.",
                 "remedy": Remedy.forDamagedRecords(of: partition, on: nil).text,
             ])
     }

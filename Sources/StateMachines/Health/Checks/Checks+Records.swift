@@ -66,7 +66,7 @@ extension ClusterHealthData {
         case "lost":
             return HealthFinding(
                 .error, .lostRecords,
-                "\(broker) leads partitions whose log files or journal were missing at startup, so records are "
+                "\(broker) leads partitions whose log files or journal are missing, so records are "
                     + "lost or may be lost.",
                 evidence: summary.examples, remedies: [.restoreBackup, .discardSetAside(on: id)])
         case "missing":
