@@ -54,6 +54,28 @@ class NewDirectoryID(unittest.TestCase):
         node.kill()
         self.assert_recovers_without_meta_properties()
 
+    def test_empty_logs_get_a_leader_after_another_directory_was_offline(self):
+        self.cluster = Cluster(1)
+        self.addCleanup(self.cluster.stop)
+        node = self.cluster.nodes[1]
+        renewed, failing = data(node), data(node) + "-failing"
+        node.write_config(**{"log.dirs": f"{renewed},{failing}", "metadata.log.dir": renewed + "-metadata"})
+        self.cluster.start()
+        self.cluster.create_topic("orders", 4)
+        node.terminate()
+        os.remove(os.path.join(renewed, "meta.properties"))
+        self.cluster.format()
+        # A file in the place of the directory makes the directory fail at startup.
+        os.rename(failing, failing + "-saved")
+        open(failing, "w").close()
+        node.start()
+        node.wait_ready()
+        node.terminate()
+        os.remove(failing)
+        os.rename(failing + "-saved", failing)
+        self.cluster.start()
+        until(lambda: self.leaders() == [1] * 4, "all partitions have a leader")
+
     def test_a_wiped_directory_does_not_lead_with_empty_logs(self):
         self.cluster = Cluster(1)
         self.addCleanup(self.cluster.stop)

@@ -1,6 +1,7 @@
 package import LogDirectories
 package import LogManager
 package import LogStorage
+internal import Metadata
 package import Model
 internal import Ports
 internal import Replication
@@ -61,12 +62,25 @@ package final class LogMaintenance: LogMaintainer {
             }
             offsets[partition.directory.id, default: [:]][partition.name] = offset
         }
-        // Keep the entries of empty logs until the metadata has arrived and their replicas are open.
-        guard kind == .highWatermark, replicaManager.placement.isFirstImage else { return offsets }
+        guard kind == .highWatermark else { return offsets }
         for directory in replicaManager.storage.directories {
-            for name in directory.emptyLogs { offsets[directory.id, default: [:]][name] = .zero }
+            for name in unopenedEmptyLogs(in: directory) {
+                offsets[directory.id, default: [:]][name] = .zero
+            }
         }
         return offsets
+    }
+
+    /// Returns the empty logs whose replicas cannot be opened yet, because the metadata has not arrived or another
+    /// directory is offline. Their checkpoint entries must remain, because nothing else shows where they belong.
+    private func unopenedEmptyLogs(in directory: LogDirectoryHandle) -> Set<TopicPartition> {
+        let placement = replicaManager.placement
+        if placement.isFirstImage { return directory.emptyLogs }
+        guard replicaManager.storage.hasOffline else { return [] }
+        let names = placement.replicasWithoutLog.compactMap { key in
+            context.image.topic(key.topicID).map { TopicPartition($0.name, key.partition) }
+        }
+        return directory.emptyLogs.intersection(names)
     }
 
     /// Unblocks the logs that were waiting for their recovery points from checkpoint round `round` to be written to the
