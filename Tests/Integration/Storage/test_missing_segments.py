@@ -7,6 +7,7 @@ accepts it.
 import glob
 import os
 import re
+import shutil
 import subprocess
 import unittest
 
@@ -95,6 +96,20 @@ class ThreeReplicas(MissingSegmentsCase):
         restart(other)
         wait("the report", lambda: "[lost-records]" in self.admin("doctor", check=False).stdout)
         wait("the repair", lambda: "segmentRepaired" in node.tail(100_000))
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(10, 40)))
+
+    def test_a_follower_with_an_empty_log_does_not_keep_the_leader_from_skipping_the_oldest_records(self):
+        _, node, other = self.begin(3, controllers=1)
+        self.create("orders", "2:3")
+        write(self.bootstrap, "orders", range(40), SIZE)
+        other.terminate()
+        node.terminate()
+        shutil.rmtree(os.path.dirname(segments(other)[0]))
+        remove_with_indexes(segments(node)[0])
+        restart(node)
+        restart(other)
+        wait("the report", lambda: "[lost-records]" in self.admin("doctor", check=False).stdout)
+        self.wait_for_isr("orders", 2)
         self.assertEqual(read(self.bootstrap, "orders"), list(range(10, 40)))
 
     def test_a_segment_that_is_deleted_under_a_running_leader_is_repaired_when_it_is_read(self):

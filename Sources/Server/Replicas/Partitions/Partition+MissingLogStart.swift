@@ -25,8 +25,14 @@ extension Partition {
             var end = endOfMissingRecords(at: log.logStartOffset)
         else { return }
         for replica in assigned.replicas where replica != context.nodeID {
-            guard let missingEnd = missingEnds[replica] else { return }
-            end = min(end, missingEnd)
+            if let missingEnd = missingEnds[replica] {
+                end = min(end, missingEnd)
+                continue
+            }
+            // A follower that fetches from the log start offset has an empty log, so it lacks the records too.
+            guard let followerEnd = leader?.acknowledgedEnd(of: replica),
+                followerEnd <= log.logStartOffset
+            else { return }
         }
         guard end > log.logStartOffset else { return }
         reportLostRecords(.missingFiles, offsets: log.logStartOffset..<end) {}
