@@ -112,7 +112,7 @@ extension HealthFinding {
         // A failure is expected later.
         .certificateExpiry, .diskSpace, .diskInodes,
         // The problem is the same whichever nodes run.
-        .clientThrottled, .setAside, .recoveryUnconfirmed, .remoteUpload, .remoteDelete,
+        .setAside, .recoveryUnconfirmed, .remoteUpload, .remoteDelete,
         .mirrorSource, .mirrorFailed, .mirrorStalled, .mirrorDiverged, .mirrorFence, .mirrorPaused,
     ]
 

@@ -148,6 +148,13 @@ struct StopObstacleTests {
         #expect(damaged == ["corrupt-records"])
     }
 
+    @Test func `a quota that blocks a client forbids the stop`() {
+        let found = obstacles {
+            $0[node: 2].failingServices = [.init(kind: .quota, duration: .seconds(30), cause: "x")]
+        }
+        #expect(found == ["client-throttled"])
+    }
+
     @Test func `a voter is not safe to stop while another voter is behind`() {
         #expect(
             obstacles { $0.caughtUpVoters = [BrokerID(1), BrokerID(2)] } == ["quorum-majority"])
