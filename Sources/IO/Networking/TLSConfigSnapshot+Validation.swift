@@ -1,3 +1,4 @@
+internal import Bytes
 internal import CTLS
 internal import Model
 internal import Platform
@@ -53,6 +54,9 @@ extension TLSConfigSnapshot {
                     + "certificate that allows digitalSignature and "
                     + (settings.role == .client ? "clientAuth." : "serverAuth."))
         }
+        if settings.role != .client {
+            try validateForClients(after: previous, isStoredChange: isStoredChange)
+        }
         // Stores that are already unusable, such as an expired certificate, must not prevent their own replacement.
         guard settings.role == .controller || settings.role == .interBroker,
             previous.handshakeFailure(withServer: previous) == nil
@@ -90,6 +94,89 @@ extension TLSConfigSnapshot {
 
     // MARK: Trial handshakes
 
+    /// Checks that clients can connect to a server with this key store, if they could with the previous key store.
+    ///
+    /// The trust stores of the clients are unknown, so the trial client trusts the last certificate of the chain. If
+    /// the chain has lost an intermediate certificate, the trial client must also succeed with only the known root CAs.
+    private func validateForClients(after previous: TLSConfigSnapshot, isStoredChange: Bool)
+        throws(TLSError)
+    {
+        let (chain, previousChain) = (try presentedChain(), try previous.presentedChain())
+        guard try previous.handshakeFailure(withClientTrusting: previousChain.suffix(1)) == nil
+        else { return }
+        let anchors: [Certificate] = try chain.suffix(1) + chainEndsOfJavaKeyStore()
+        if let cause = try handshakeFailure(withClientTrusting: anchors) {
+            throw TLSError(
+                "ssl.keystore: a trial handshake with a client failed (\(cause)), although the client "
+                    + "trusts the new certificate's CA. Check the key type, and the extensions of "
+                    + "every certificate in the chain.")
+        }
+        guard !isStoredChange, Self.hasLostIntermediate(chain, after: previousChain),
+            try !isSignedByKnownRoot()
+        else { return }
+        throw TLSError(
+            "ssl.keystore: the new chain lacks an intermediate certificate, so clients could not "
+                + "verify it. Write the full chain to the key store, such as fullchain.pem instead "
+                + "of cert.pem. If no intermediate is missing, append the root CA's certificate.")
+    }
+
+    /// Returns whether `chain` ends before the root CA, as far as the names in both chains show.
+    private static func hasLostIntermediate(_ chain: [Certificate], after previous: [Certificate])
+        -> Bool
+    {
+        let intermediates = previous.dropFirst().filter { !$0.isSelfIssued }
+        guard let last = chain.last, !last.isSelfIssued, last.issuer != previous.last?.issuer
+        else { return false }
+        return intermediates.contains { chain.count == 1 || $0.subject == last.issuer }
+    }
+
+    /// Returns whether a client can connect that trusts only the root CAs of the trust store, or those of the system.
+    private func isSignedByKnownRoot() throws(TLSError) -> Bool {
+        defer { withExtendedLifetime(self) {} }
+        // SAFETY: this snapshot owns the context, and `text` frees the returned string.
+        let trusted = unsafe TLSStream.text(ctls_export_trusted(context))
+        let roots = try Certificate.all(inPEM: trusted ?? "").filter(\.isSelfIssued)
+        if !roots.isEmpty, try handshakeFailure(withClientTrusting: roots) == nil { return true }
+        return try handshakeFailure(withClientTrusting: nil) == nil
+    }
+
+    /// Returns the certificates that this endpoint sends, leaf first. OpenSSL has sorted the chain, and has dropped the
+    /// certificates that do not belong to it.
+    private func presentedChain() throws(TLSError) -> [Certificate] {
+        defer { withExtendedLifetime(self) {} }
+        // SAFETY: this snapshot owns the context, and `text` frees the returned string.
+        guard let identity = unsafe TLSStream.text(ctls_export_identity(context)) else {
+            throw TLSError("OpenSSL could not convert the key store to PEM")
+        }
+        return try Certificate.all(inPEM: identity)
+    }
+
+    /// Returns the last certificate of each entry of a JKS or JCEKS key store. A handshake can select any entry.
+    private func chainEndsOfJavaKeyStore() throws(TLSError) -> [Certificate] {
+        guard let source = try KeyStoreSource.read(settings.keyStore), source.isJavaFormat
+        else { return [] }
+        var ends: [Certificate] = []
+        for entry in try source.javaIdentities(keyPassword: settings.keyPassword) {
+            ends += try Certificate.all(inPEM: String(decoding: entry.bytes, as: UTF8.self)).suffix(
+                1)
+        }
+        return ends
+    }
+
+    /// Runs a handshake in memory, as the server of a client that has no certificate. Returns the cause of the failure,
+    /// or nil after a success.
+    ///
+    /// - Parameter anchors: The client's trust store, or nil for the system's certificate authorities.
+    private func handshakeFailure(withClientTrusting anchors: [Certificate]?) throws(TLSError)
+        -> String?
+    {
+        var client = TLSSettings()
+        client.trustStore = anchors.map { .pemText($0.map(\.pem).joined(), password: nil) }
+        client.cipherSuites = settings.cipherSuites
+        return try TLSConfigSnapshot(client)
+            .handshakeFailure(withServer: self, clientAuthMode: Int32(CTLS_CLIENT_AUTH_NONE))
+    }
+
     /// Checks that this node can connect in both directions to nodes that still have the previous stores.
     private func validateHandshakes(with previous: TLSConfigSnapshot) throws(TLSError) {
         guard
@@ -112,12 +199,72 @@ extension TLSConfigSnapshot {
     }
 
     /// Runs a handshake in memory, as a client of `server`. Returns the cause of the failure, or nil after a success.
-    private func handshakeFailure(withServer server: TLSConfigSnapshot) -> String? {
+    ///
+    /// - Parameter clientAuthMode: A constant of CTLS that overrides the server's `ssl.client.auth`.
+    private func handshakeFailure(
+        withServer server: TLSConfigSnapshot, clientAuthMode: Int32? = nil
+    ) -> String? {
         defer { withExtendedLifetime((self, server)) {} }
         // SAFETY: the snapshots own the contexts, and `text` frees the returned string.
         var cause: UnsafeMutablePointer<CChar>? = nil
         let status = unsafe ctls_try_handshake(
-            context, server.context, server.clientAuthMode, &cause)
+            context, server.context, clientAuthMode ?? server.clientAuthMode, &cause)
         return status != 0 ? nil : unsafe TLSStream.text(cause) ?? "out of memory"
+    }
+}
+
+/// An X.509 certificate with the DER-encoded names of its issuer and its subject (RFC 5280 §4.1).
+private struct Certificate {
+    private let der: SharedBytes
+    let issuer: SharedBytes
+    let subject: SharedBytes
+
+    var isSelfIssued: Bool { issuer == subject }
+    var pem: String { "-----BEGIN CERTIFICATE-----\n\(der.base64)\n-----END CERTIFICATE-----\n" }
+
+    /// Returns the certificates in a PEM text with standard line breaks, and skips its other blocks.
+    static func all(inPEM text: String) throws(TLSError) -> [Certificate] {
+        var certificates: [Certificate] = []
+        var digits = ""
+        for line in text.split(separator: "\n") {
+            if line == "-----END CERTIFICATE-----" {
+                do throws(DecodeError) {
+                    guard let der = SharedBytes(base64: digits) else {
+                        throw .invalidValue("base64")
+                    }
+                    certificates.append(try Certificate(der))
+                } catch {
+                    throw TLSError(
+                        "ssl.keystore, ssl.truststore: a certificate is not in DER format")
+                }
+            }
+            if line.hasPrefix("-----") { digits = "" } else { digits += line }
+        }
+        return certificates
+    }
+
+    private init(_ der: SharedBytes) throws(DecodeError) {
+        var outer = ByteReader(der)
+        var certificate = ByteReader(try Self.element(&outer).content)
+        var fields = ByteReader(try Self.element(&certificate).content)
+        // Skip the optional version, the serial number and the signature algorithm.
+        let hasVersion = try Self.element(&fields).tag == 0xA0
+        for _ in 0..<(hasVersion ? 2 : 1) { _ = try Self.element(&fields) }
+        issuer = try Self.element(&fields).content
+        // Skip the validity period.
+        _ = try Self.element(&fields)
+        subject = try Self.element(&fields).content
+        self.der = der
+    }
+
+    /// Reads one DER element.
+    private static func element(_ reader: inout ByteReader) throws(DecodeError) -> (
+        tag: UInt8, content: SharedBytes
+    ) {
+        let (tag, first): (UInt8, UInt8) = (try reader.integer(), try reader.integer())
+        guard first >= 0x80 else { return (tag, try reader.bytes(Int(first))) }
+        guard first <= 0x83 else { throw .invalidValue("length") }
+        let count = try reader.bytes(Int(first - 0x80)).array.reduce(0) { $0 << 8 | Int($1) }
+        return (tag, try reader.bytes(count))
     }
 }
