@@ -17,7 +17,19 @@ from support import TEST_PROGRAMS
 from support.cluster import run
 from support.console.console_client import ConsoleClient
 from support.storage.missing_segments import SIZE, MissingSegmentsCase, remove_with_indexes, segments
-from support.storage.set_aside import MIB, NO_CHECKPOINTS, batches, data, read, restart, value, wait, write
+from support.storage.set_aside import (
+    MIB,
+    NO_CHECKPOINTS,
+    batches,
+    data,
+    entries,
+    exported,
+    read,
+    restart,
+    value,
+    wait,
+    write,
+)
 
 
 def contents(node, topic="orders"):
@@ -111,6 +123,30 @@ class ThreeReplicas(MissingSegmentsCase):
         wait("the report", lambda: "[lost-records]" in self.admin("doctor", check=False).stdout)
         self.wait_for_isr("orders", 2)
         self.assertEqual(read(self.bootstrap, "orders"), list(range(10, 40)))
+
+    def test_a_follower_that_ends_within_the_missing_oldest_records_sets_its_log_aside_before_they_are_skipped(self):
+        _, node, other, lagging = self.begin(4, controllers=1)
+        self.create("orders", "2:3:4")
+        write(self.bootstrap, "orders", range(5), SIZE)
+        lagging.terminate()
+        write(self.bootstrap, "orders", range(5, 40), SIZE)
+        for replica in other, node:
+            replica.terminate()
+            for path in segments(replica)[:2]:
+                remove_with_indexes(path)
+        restart(node)
+        restart(lagging)
+        # The replica that is down may have all records, so the lagging follower keeps its log.
+        wait("the first repair", lambda: "segmentRepairFailed" in node.tail(100_000))
+        self.assertEqual(entries(lagging, "orders"), [])
+        restart(other)
+        wait("the report", lambda: "[lost-records]" in self.admin("doctor", check=False).stdout)
+        self.wait_for_isr("orders", 3)
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(20, 40)))
+        [entry] = entries(lagging, "orders")
+        self.assertEqual(entry["impact"], "committed")
+        self.assertEqual(exported(lagging, entry), list(range(5)))
+        self.assertEqual(contents(lagging), contents(node))
 
     def test_a_segment_that_is_deleted_under_a_running_leader_is_repaired_when_it_is_read(self):
         _, node, _, _ = self.begin(4, controllers=1)

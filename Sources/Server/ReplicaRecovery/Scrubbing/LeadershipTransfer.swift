@@ -47,8 +47,8 @@ final class LeadershipTransfer {
 
     func tryNextCandidate() {
         guard partition.leader != nil, let (replica, offset) = candidates.popLast() else {
-            end()
-            return partition.skipMissingLogStart(missingEnds: missingEnds)
+            return requestSettingAside(
+                from: partition.skipMissingLogStart(missingEnds: missingEnds))
         }
         reader.read(from: offset, at: replica) { [weak self] result in
             guard let self, !isDone else { return }
@@ -61,6 +61,21 @@ final class LeadershipTransfer {
                 }
             }
             tryNextCandidate()
+        }
+    }
+
+    /// Requests that each of `followers` set its log aside, and then ends the transfer.
+    private func requestSettingAside(from followers: [BrokerID]) {
+        let start = partition.log.logStartOffset
+        guard partition.leader != nil, let follower = followers.first,
+            let missingEnd = partition.endOfMissingRecords(at: start)
+        else { return end() }
+        // The response does not show the outcome. The next transfer repeats the request unless the follower has fetched
+        // with an empty log.
+        reader.fetch(from: start, at: follower, for: .settingAside(missingEnd: missingEnd)) {
+            [weak self] _ in
+            guard let self, !isDone else { return }
+            requestSettingAside(from: Array(followers.dropFirst()))
         }
     }
 

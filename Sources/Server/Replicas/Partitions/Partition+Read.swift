@@ -123,7 +123,7 @@ extension Partition {
             currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
         if let rejection { return rejection }
         if isFirstRead, reader.isFollower, target.logStartOffset > log.earliestOffset {
-            adoptLogStart(ofFollower: target.logStartOffset)
+            handleHigherLogStart(target.logStartOffset)
         }
         // Only the leader checks consumers for divergence. A lagging follower cannot distinguish it from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
@@ -184,6 +184,13 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Handles a fetch by another replica whose log start offset is above this replica's. A leader sends a log start
+    /// offset to its follower only for the purpose `.settingAside`.
+    private func handleHigherLogStart(_ offset: Offset) {
+        guard leader != nil else { return setLogAside(ifEndingBelow: offset) }
+        adoptLogStart(ofFollower: offset)
     }
 
     /// Returns the result of a read of damaged records. If the records are missing and the reader is the leader, the

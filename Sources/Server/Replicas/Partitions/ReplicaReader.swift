@@ -63,6 +63,9 @@ package final class ReplicaReader {
         case comparison(lastEpoch: LeaderEpoch)
         /// The fetch reads records in order to rebuild the local log.
         case replacement(LogCopyField)
+        /// A fetch with which a leader requests that a follower set its log aside, if that log ends within the leader's
+        /// missing oldest records. The request has the end of these records as its log start offset.
+        case settingAside(missingEnd: Offset)
     }
 
     /// The maximum number of bytes per fetch.
@@ -141,6 +144,7 @@ package final class ReplicaReader {
         case .records: break
         case .comparison(let lastEpoch): fetchPartition.lastFetchedEpoch = lastEpoch.rawValue
         case .replacement(let copy): fetchPartition.logCopy = copy.field
+        case .settingAside(let missingEnd): fetchPartition.logStartOffset = missingEnd.rawValue
         }
         var topic = FetchRequest.FetchTopic()
         topic.topicID = partition.key.topicID.uuid
