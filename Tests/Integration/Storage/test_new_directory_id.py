@@ -9,7 +9,7 @@ from confluent_kafka.admin import AdminClient
 
 from support.clients.raw_client import until
 from support.cluster import Cluster
-from support.storage.set_aside import data, read, write
+from support.storage.set_aside import data, entries, read, write
 
 
 class NewDirectoryID(unittest.TestCase):
@@ -53,6 +53,30 @@ class NewDirectoryID(unittest.TestCase):
         )
         node.kill()
         self.assert_recovers_without_meta_properties()
+
+    def reasons_after_a_kill(self, lost_files):
+        """Returns the reasons of the set-aside entries of a killed node that has lost meta.properties and other files."""
+        self.begin(1)
+        (node,) = self.nodes
+        node.kill()
+        for name in "meta.properties", *lost_files:
+            os.remove(os.path.join(data(node), name))
+        self.cluster.start(90)
+        write(self.cluster.bootstrap, "orders", [3])
+        # A clean stop waits for the reports that the node is still writing.
+        node.terminate()
+        return [entry["reason"] for entry in entries(node, "orders")]
+
+    def test_a_killed_node_that_still_has_its_journal_reports_no_loss(self):
+        self.assertEqual(self.reasons_after_a_kill([]), [])
+        self.cluster.start(90)
+        self.assertEqual(read(self.cluster.bootstrap, "orders"), [0, 1, 2, 3])
+
+    def test_a_killed_node_that_has_also_lost_its_journal_reports_the_loss(self):
+        self.assertIn("missing-journal", self.reasons_after_a_kill(["martlet.journal"]))
+
+    def test_a_killed_node_that_cannot_identify_its_journal_reports_a_possible_loss(self):
+        self.assertIn("missing-journal", self.reasons_after_a_kill([".martlet_registration"]))
 
     def test_empty_logs_get_a_leader_after_another_directory_was_offline(self):
         self.cluster = Cluster(1)

@@ -87,7 +87,7 @@ package struct RegistrationFile: Sendable {
     }
 
     /// Returns the IDs of the node's directories at the stored registration, by path.
-    func directories() -> [String: DirectoryID] {
+    package func directories() -> [String: DirectoryID] {
         var known: [String: DirectoryID] = [:]
         for line in lines.dropFirst() {
             let words = line.split(separator: " ", maxSplits: 1)

@@ -51,6 +51,21 @@ final class StartupJournalReplay: Sendable {
         }
     }
 
+    /// Returns the directory IDs by which manifests may name the journals of the `replayed` directories.
+    ///
+    /// A directory that was formatted again has a new ID, but its registration file still lists the former IDs of all
+    /// directories. These IDs count only if every listed directory has that same list and a replayed journal, because
+    /// the disks may have exchanged their paths.
+    static func journalIDs(of replayed: [LogDirectoryHandle], on node: Node) -> Set<DirectoryID> {
+        var lists: [String: [String: DirectoryID]] = [:]
+        for directory in replayed {
+            lists[directory.path] =
+                RegistrationFile(in: directory.path, on: node.world.fileSystem).directories()
+        }
+        let complete = lists.values.filter { list in list.keys.allSatisfy { lists[$0] == list } }
+        return Set(replayed.map(\.id)).union(complete.flatMap(\.values))
+    }
+
     /// Writes the batches in the journal to their segment files. If the disk is full, this method releases reserved
     /// disk space (`DiskReserve`) and tries again.
     private func restoreSegments(in directory: LogDirectoryHandle) throws(LogError)

@@ -124,19 +124,19 @@ package final class StartupLogLoader: Sendable {
         }
         let guarded = state.withLock { Set($0.contents.filter(\.value.hasGuard).keys) }
         StartupJournalReplay(of: listed, guarded: guarded, node: node, now: now) { [self] results in
-            var (journals, replayed) = ([JournalRecovery](), Set<DirectoryID>())
+            var (journals, replayed) = ([JournalRecovery](), [LogDirectoryHandle]())
             for (open, result) in results {
                 do throws(LogError) {
                     let journal = try result.get()
                     journals.append(journal)
-                    if journal.isReplayed { replayed.insert(open.handle.id) }
+                    if journal.isReplayed { replayed.append(open.handle) }
                     try loadDeletedLogs(in: open.handle)
                 } catch {
                     handleDirectoryFailure(open, error)
                     state.withLock { $0.contents[open.handle.id] = nil }
                 }
             }
-            openLogs(after: journals, of: replayed)
+            openLogs(after: journals, of: StartupJournalReplay.journalIDs(of: replayed, on: node))
         }.start()
     }
 
