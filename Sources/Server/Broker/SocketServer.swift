@@ -243,8 +243,7 @@ final class SocketServer: ListenerManager {
             let delay = node.connections.recordAccept(
                 on: context.name, countsForBroker: node.limitsConnections(to: context),
                 at: acceptor.loop.now)
-            acceptor.take().context.metrics.network.listener(context.name).acceptThrottled(
-                for: delay)
+            if delay > .zero { acceptor.take().connectionManager.recordDelay(delay, by: context) }
             return delay
         }
         return options

@@ -160,6 +160,18 @@ package final class ConnectionManager {
             && context.image.allBrokers.contains { $0.id != context.nodeID }
     }
 
+    /// Counts and logs a pause in which the listener accepts no connections (KIP-612).
+    package func recordDelay(_ delay: Duration, by listener: ListenerContext) {
+        context.metrics.network.listener(listener.name).acceptThrottled(for: delay)
+        context.node.log.write(
+            .warn, "connectionsDelayed", peer: listener.name,
+            [
+                "listener": listener.name,
+                "cause": "New connections wait, because they exceed max.connection.creation.rate.",
+                "remedy": "Let the clients reuse their connections, or raise that limit.",
+            ])
+    }
+
     /// Counts and logs a rejected connection.
     package func recordRejection(
         _ reason: ConnectionRejection, of peer: String, by listener: ListenerContext

@@ -280,6 +280,15 @@ class BrokerConfigs(NodeCase):
         self.assertGreater(self.metric(delays + '{listener="EXTRA"}'), 0)
         self.assertEqual(self.metric(delays + '{listener="PLAINTEXT"}'), 0)
 
+    def test_status_reports_a_listener_whose_connections_keep_waiting_for_the_creation_rate(self):
+        self.alter({**self.listener("PLAINTEXT"), "listener.name.extra.max.connection.creation.rate": "1"})
+        self.eventually(lambda: self.is_served(self.connect(self.extra)))
+        for _ in range(14):
+            self.assertTrue(self.is_served(self.connect(self.extra)))
+        done = run("status", "--bootstrap-server", self.cluster.bootstrap, check=False)
+        self.assertIn("max.connection.creation.rate", done.stdout)
+        self.assertNotEqual(done.returncode, 0)
+
 
 class InterNodeCredentials(unittest.TestCase):
     def test_a_restarted_node_rejoins_with_controller_credentials_that_only_the_dynamic_configs_have(self):

@@ -30,8 +30,8 @@ package enum FailureEvents {
 
     private static let table: KeyValuePairs<Place, String> = [
         .listener: """
-        authenticationFailed connectionClosedByLimit connectionRejected invalidFrame partialRequestTimedOut \
-        requestRejected tlsHandshakeFailed
+        authenticationFailed connectionClosedByLimit connectionRejected connectionsDelayed invalidFrame \
+        partialRequestTimedOut requestRejected tlsHandshakeFailed
         """,
         .request: "requestStalled",
         .task: """
@@ -86,6 +86,7 @@ package enum FailureEvents {
         "listener does not support": .client, "did not return a certificate": .client,
         "connection_creation_rate": .client,
         "exceeds max.connections.per.ip": .unknown, "exceeds max.connections": .node,
+        "exceed max.connection.creation.rate": .node,
         "Most file descriptors": .node, "as many connections as its memory limit": .node,
     ]
 
