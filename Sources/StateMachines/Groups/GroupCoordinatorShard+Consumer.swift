@@ -35,7 +35,7 @@ extension GroupCoordinatorShard {
         guard !consumers.canUseFastPath(request) else {
             return handleKeepAlive(request, ticket, &context)
         }
-        var draft = try draft(for: request, context)
+        var draft = try draft(for: request, &context)
         let id = request.memberID.isEmpty ? context.generateMemberID() : request.memberID
         let isReplaced = try validateMember(id, request, &draft, context)
         if let syntaxError = request.patternSyntaxError {
@@ -143,8 +143,8 @@ extension GroupCoordinatorShard {
 
     /// Returns a working copy of the heartbeat's group. A joining member may create the group or upgrade a classic
     /// group.
-    private func draft(
-        for request: ConsumerHeartbeat, _ context: GroupEventContext
+    private mutating func draft(
+        for request: ConsumerHeartbeat, _ context: inout GroupEventContext
     ) throws(GroupRequestError) -> ConsumerGroupDraft {
         let id = request.groupID
         if let group = consumers.groups[id] { return ConsumerGroupDraft(group) }
@@ -154,7 +154,7 @@ extension GroupCoordinatorShard {
         guard request.isJoining else {
             throw GroupRequestError(.groupIdNotFound, "Group \(id) not found.")
         }
-        if let old = classic[id] { return try upgrade(old, context) }
+        if let old = classic[id] { return try upgrade(old, &context) }
         try checkGroupLimit()
         return ConsumerGroupDraft(ConsumerGroup(id: id))
     }

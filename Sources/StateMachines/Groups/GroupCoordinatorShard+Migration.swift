@@ -7,8 +7,11 @@ internal import Model
 extension GroupCoordinatorShard {
     /// Converts a classic group to a consumer group. Each member's current assignment becomes its target. Returns a
     /// draft whose records delete the classic group and create the consumer group.
-    func upgrade(
-        _ old: ClassicGroup, _ context: GroupEventContext
+    ///
+    /// As in Kafka, the waiting requests of the classic members fail with REBALANCE_IN_PROGRESS as soon as the settings
+    /// allow the upgrade. The members therefore also rejoin if the conversion or the heartbeat then fails.
+    mutating func upgrade(
+        _ old: ClassicGroup, _ context: inout GroupEventContext
     ) throws(GroupRequestError) -> ConsumerGroupDraft {
         var draft = ConsumerGroupDraft(ConsumerGroup(id: old.id), after: [old.tombstone])
         guard old.phase != .empty else { return draft }
@@ -18,17 +21,16 @@ extension GroupCoordinatorShard {
         else {
             throw GroupRequestError(.groupIdNotFound, "Group \(old.id) is not a consumer group.")
         }
+        classic[old.id]?.failAllWaitingRequests(.rebalanceInProgress, &context)
         try draft.add(old, image)
         return draft
     }
 
-    /// Completes an upgrade: fails the classic group's waiting requests with REBALANCE_IN_PROGRESS so that its members
-    /// rejoin, and starts their sessions in `group`.
+    /// Completes an upgrade by starting the sessions of the classic members in `group`.
     mutating func completeUpgrade(
         _ old: ClassicGroup, to group: ConsumerGroup, _ context: inout GroupEventContext
     ) {
         guard old.phase != .empty else { return }
-        classic[old.id]?.failAllWaitingRequests(.rebalanceInProgress, &context)
         for member in group.sortedMembers { renewSession(of: member, in: old.id, &context) }
         consumers.rebalanceStarted(old.id, .protocolChanged, "", context)
         // The classic leader computed the current targets, so force a new assignment even if no member is new.

@@ -314,7 +314,7 @@ struct MixedGroupTests {
     }
 
     @Test
-    func `a rejected upgrade to the KIP-848 protocol does not affect waiting classic members`()
+    func `waiting classic members must rejoin after an upgrade that the settings allow has failed`()
         throws
     {
         let fixture = try fixture()
@@ -324,6 +324,22 @@ struct MixedGroupTests {
         var new = FakeConsumer(id: "new")
         fixture.sendHeartbeat(&new)
         #expect(new.error == .groupMaxSizeReached)
+        #expect(fixture.joined(waiting)?.error == .rebalanceInProgress)
+        let other = fixture.join("g", old[1].id)
+        #expect(fixture.replies[other] == nil)
+        let again = fixture.join("g", old[0].id)
+        #expect([again, other].compactMap { fixture.joined($0)?.error } == [.none, .none])
+    }
+
+    @Test
+    func `an upgrade that the settings forbid does not affect waiting classic members`() throws {
+        let fixture = try fixture()
+        let old = classicGroup(fixture, 2)
+        let waiting = fixture.join("g", old[0].id)
+        fixture.shard.settings.consumer.migration = .downgrade
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
+        #expect(new.error == .groupIdNotFound)
         #expect(fixture.replies[waiting] == nil)
         let other = fixture.join("g", old[1].id)
         #expect([waiting, other].compactMap { fixture.joined($0)?.error } == [.none, .none])
