@@ -39,7 +39,7 @@ package final class TransactionVerifier {
 
     init(_ replicaManager: ReplicaManager) { self.replicaManager = replicaManager }
 
-    /// Returns true if the batch must wait for the coordinator. In that case `body` is called later with the result.
+    /// Returns false if the batch needs no verification. Otherwise, `body` receives the result, possibly at once.
     package func hold(
         _ verification: TransactionVerificationRequest, for partition: Partition,
         _ body: @escaping (ErrorCode) -> Void
@@ -55,6 +55,13 @@ package final class TransactionVerifier {
             verification.addsPartition
                 || context.brokerSettings.flag("transaction.partition.verification.enable")
         else { return false }
+        // As in Kafka, an epoch that the partition knows to be stale is rejected without a request to the coordinator.
+        if let entry = partition.log.producers?.entry(verification.producer.id),
+            verification.producer.epoch < entry.epoch
+        {
+            body(.invalidProducerEpoch)
+            return true
+        }
         let timeout = context.brokerSettings.duration("add.partitions.to.txn.retry.backoff.max.ms")
         held[key] = PendingVerification(
             verification: verification, partition: partition.name,
