@@ -7,7 +7,8 @@ package struct ShareGroupOffset: Sendable {
     /// The offset of the first record whose delivery is not complete, or -1 if the group has not consumed yet.
     package var startOffset: Int64 = -1
     package var leaderEpoch: Int32 = 0
-    /// The number of records whose delivery is not complete, or -1 if unknown.
+    /// The number of records whose delivery is not complete, or -1 if unknown. As in Kafka, the lag is also negative
+    /// if the start offset is beyond the end of the log.
     package var lag: Int64 = -1
     package var error = ErrorCode.none
 
@@ -64,7 +65,7 @@ extension CoordinatorManager {
                         // Like Kafka, report no offset for a partition that never had a record.
                         found[key] = ShareGroupOffset()
                     } else if end.error == .none {
-                        found[key]?.lag = max(0, end.offset.rawValue - (completedCounts[key] ?? 0))
+                        found[key]?.lag = end.offset.rawValue - (completedCounts[key] ?? 0)
                     } else {
                         found[key] = ShareGroupOffset(error: end.error)
                     }

@@ -73,6 +73,14 @@ class ShareGroups(RawRequestCase):
         self.join(0)
         self.assertEqual(self.offsets()["Topics"], [])
 
+    def test_the_lag_of_a_share_group_is_negative_if_its_start_offset_is_beyond_the_log_end(self):
+        self.join()
+        self.assertEqual(self.beat(-1), NONE)
+        topics = [{"TopicName": self.name, "Partitions": [{"PartitionIndex": 0, "StartOffset": 3}]}]
+        self.assertEqual(self.ask("AlterShareGroupOffsets", 0, GroupId=self.name, Topics=topics)["ErrorCode"], NONE)
+        lags = {each["PartitionIndex"]: each["Lag"] for each in self.offsets()["Topics"][0]["Partitions"]}
+        self.assertEqual(lags[0], -3)
+
     def test_share_group_uses_its_group_level_heartbeat_interval(self):
         self.tool(
             "configs",
