@@ -77,6 +77,24 @@ class Comparison(unittest.TestCase):
         self.assertIsNotNone(compare(4))
         self.assertIsNone(compare(5))
 
+    def test_only_a_held_request_excuses_the_throttling_of_a_telemetry_request(self):
+        def compare(join):
+            telemetry = Request("a", "GetTelemetrySubscriptions", 0, {})
+            history = History(0, STEADY, (Disconnect("a"), telemetry, Request("a", "JoinGroup", 0, {}), telemetry))
+            sides = ([{}, {"Response": {}}, join, {"Response": {"ErrorCode": code}}] for code in (89, 0))
+            return first_difference(history, *sides)
+
+        self.assertIsNone(compare({}))
+        self.assertIsNotNone(compare({"JoinGroup of a": {}}))
+
+    def test_the_last_stable_offset_may_differ_only_if_kafka_reports_one_below_the_log_start_offset(self):
+        def compare(*offsets):
+            return self.compare(*([{"LogStartOffset": 1, "LastStableOffset": each}, {}] for each in offsets))
+
+        self.assertIsNone(compare(0, 1))
+        self.assertIsNotNone(compare(0, 2))
+        self.assertIsNotNone(compare(2, 1))
+
     def test_a_missing_array_element_is_a_difference(self):
         difference = self.compare([{}, {"Members": {"[a]": {}}}], [{}, {"Members": []}])
         self.assertEqual((difference.index, difference.martlet), (1, permitted.ABSENT))

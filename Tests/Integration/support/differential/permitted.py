@@ -13,7 +13,7 @@ from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, re
 ABSENT, CLOSED = "<absent>", "connection closed"
 UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
 OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID, INVALID_REQUIRED_ACKS = 45, 87, 111, 21
-PRODUCER_FENCED = 90
+THROTTLING_QUOTA_EXCEEDED, PRODUCER_FENCED = 89, 90
 # The timestamp in ListOffsets that selects the record with the largest timestamp.
 MAX_TIMESTAMP = -3
 # These fields contain sentences for people.
@@ -106,7 +106,8 @@ def has_resent_endpoints(difference):
 
 def throws_in_kafka(difference):
     """Returns true if Kafka reacts to a request with an unhandled exception, and Martlet with a specific result."""
-    responses = (each.get("Response") for each in difference.observations)
+    # The first key of the path selects the step's own response, or the response to a held request.
+    responses = (each.get(difference.path[0]) for each in difference.observations)
     kafka, martlet = (
         isinstance(each, dict) and UNKNOWN_SERVER_ERROR in schemas.error_codes(each) for each in responses
     )
@@ -224,6 +225,14 @@ def finds_deleted_record(difference):
     return is_largest and is_skipped and follows(difference, lambda step: step.api == "DeleteRecords")
 
 
+def is_stable_offset_below_log_start(difference):
+    """Returns true if Kafka's last stable offset is below the log start offset, and Martlet's equals that offset."""
+    if difference.field != "LastStableOffset":
+        return False
+    start = difference.ancestor(0, len(difference.path) - 1).get("LogStartOffset", -1)
+    return 0 <= difference.kafka < start == difference.martlet
+
+
 def shows_group_of_failed_commit(difference):
     """Returns true if only Martlet shows a simple group after an offset commit in which every partition has failed."""
     if difference.api == "ListGroups":
@@ -283,6 +292,23 @@ def is_telemetry_on_second_connection(difference):
         return "Telemetry" in step.api and step.is_restricted != difference.step.is_restricted
 
     return "Telemetry" in difference.api and follows(difference, is_on_other_connection)
+
+
+def is_throttled_after_abandoned_request(difference):
+    """Returns true if only Kafka throttles a client that has closed its first connection during a held request.
+
+    Kafka does not read from a connection while it holds a request, so it has not noticed the close.
+    """
+    if "Telemetry" not in difference.api or not difference.is_error(THROTTLING_QUOTA_EXCEEDED):
+        return False
+    has_instance = False
+    for step, observation in zip(difference.history.steps, difference.earlier):
+        if isinstance(step, Request) and step.actor == difference.step.actor:
+            is_held = "Response" not in observation and f"{step.api} of {step.actor}" not in observation
+            if has_instance and is_held:
+                return True
+            has_instance |= "Telemetry" in step.api
+    return False
 
 
 # Kafka merges the entries of these responses only if another entry has failed, or only the entries of known topics.
@@ -365,11 +391,6 @@ PERMITTED = (
     Entry("A group whose offset commits have all failed", shows_group_of_failed_commit),
     Entry("A JoinGroup request that lists a protocol twice", follows_repeated_protocol, Scope.HISTORY),
     Entry(
-        "Transaction markers and aborted records in a partition that a share group consumes",
-        lambda d: d.api == "ShareFetch" and follows(d, lambda step: step.api == "WriteTxnMarkers"),
-        Scope.HISTORY,
-    ),
-    Entry(
         "A topic that the principal may not describe",
         lambda d: (
             (d.api, d.field) == ("AlterShareGroupOffsets", "TopicId")
@@ -399,6 +420,10 @@ PERMITTED = (
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
     Entry("The assignments after a consumer group's downgrade", is_assignment_after_downgrade, Scope.HISTORY),
     Entry("ListOffsets for the largest timestamp, if DeleteRecords has removed that record", finds_deleted_record),
+    Entry(
+        "The last stable offset, if DeleteRecords has removed a part of an open transaction's batch",
+        is_stable_offset_below_log_start,
+    ),
     Entry("The epoch of a share group after AlterShareGroupOffsets", is_epoch_after_reset),
     Entry(
         "The start offset in DescribeShareGroupOffsets",
@@ -418,7 +443,9 @@ PERMITTED = (
         lambda d: d.field == "DeltaTemporality" or (d.api == "PushTelemetry" and d.is_error(INVALID_RECORD)),
     ),
     Entry(
-        "A client instance that uses a second connection for its metrics", is_telemetry_on_second_connection, Scope.STEP
+        "A client instance that uses a second connection for its metrics",
+        lambda d: is_telemetry_on_second_connection(d) or is_throttled_after_abandoned_request(d),
+        Scope.STEP,
     ),
 )
 
