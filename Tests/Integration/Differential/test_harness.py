@@ -99,6 +99,18 @@ class Comparison(unittest.TestCase):
         difference = self.compare([{}, {"Members": {"[a]": {}}}], [{}, {"Members": []}])
         self.assertEqual((difference.index, difference.martlet), (1, permitted.ABSENT))
 
+    def test_both_systems_may_leave_a_transaction_unfinished_only_after_a_fencing_marker(self):
+        def compare(marker_error, is_stuck_on_martlet=True):
+            marker = Request("x", "WriteTxnMarkers", 1, {"Markers": [{"ProducerEpoch": 99}]})
+            history = History(0, STEADY, (marker, Request("p", "EndTxn", 5, {})))
+            written = {"Response": {"ErrorCode": marker_error}}
+            stuck = {"Failure": "The wait for the transaction markers expired."}
+            return first_difference(history, [written, stuck], [written, stuck if is_stuck_on_martlet else {}])
+
+        self.assertIsNone(compare(0))
+        self.assertIsNotNone(compare(31))
+        self.assertIsNotNone(compare(0, is_stuck_on_martlet=False))
+
     def test_a_wait_that_expires_on_both_systems_is_a_difference(self):
         transcript = [{"Failure": "expired"}, {}]
         self.assertIsNotNone(first_difference(self.history, transcript, transcript))

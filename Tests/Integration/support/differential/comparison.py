@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from support.clients import schemas
 from support.differential import permitted
 from support.differential.history import History, Request
 from support.differential.permitted import ABSENT
@@ -79,6 +80,25 @@ def unequal_values(kafka, martlet, path=()):
         yield from unequal_values(kafka.get(key, ABSENT), martlet.get(key, ABSENT), (*path, key))
 
 
+def is_stuck_after_fencing_marker(history, index, kafka, observations):
+    """Returns true if a transaction stays unfinished on both systems after a client has written a fencing marker.
+
+    A partition rejects the coordinator's marker if it already has a higher epoch. The coordinator does not retry that
+    marker, so the transaction stays in its prepared state.
+    """
+
+    def is_fencing(step, observation):
+        if not (isinstance(step, Request) and step.api == "WriteTxnMarkers"):
+            return False
+        # The generator writes an epoch as a number only if the epoch is not one that the producer has learned.
+        epochs = (each["ProducerEpoch"] for each in step.fields["Markers"])
+        is_written = ("ErrorCode", 0) in schemas.walk(observation)
+        return is_written and any(isinstance(epoch, int) and epoch > 0 for epoch in epochs)
+
+    is_stuck = all(each == {"Failure": "The wait for the transaction markers expired."} for each in observations)
+    return is_stuck and any(map(is_fencing, history.steps[:index], kafka))
+
+
 def first_difference(history, kafka, martlet, tally=None):
     """Returns the first difference between two transcripts that is not permitted, or None.
 
@@ -87,7 +107,9 @@ def first_difference(history, kafka, martlet, tally=None):
     for index, observations in enumerate(zip(kafka, martlet, strict=True)):
         unequal = unequal_values(*observations)
         if "Failure" in observations[0]:
-            # Equal failures must not count as agreement, because the remaining steps were skipped.
+            if is_stuck_after_fencing_marker(history, index, kafka, observations):
+                return None
+            # Other equal failures must not count as agreement, because the remaining steps were skipped.
             failures = (each.get("Failure") for each in observations)
             unequal = [(("Failure",), *failures)]
         for path, *values in unequal:
