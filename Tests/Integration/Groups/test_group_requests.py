@@ -4,11 +4,18 @@ import time
 import unittest
 
 from support.clients.raw_client import RawClient
-from support.clients.raw_request_case import NONE, NOT_FOUND, UNSUPPORTED_VERSION, RawRequestCase
+from support.clients.raw_request_case import (
+    GROUP_DENIED,
+    NONE,
+    NOT_FOUND,
+    TOPIC_DENIED,
+    UNSUPPORTED_VERSION,
+    RawRequestCase,
+)
 from support.cluster import Cluster, run
 
 INCONSISTENT_GROUP_PROTOCOL, INVALID_GROUP_ID, UNKNOWN_MEMBER_ID, MEMBER_ID_REQUIRED = 23, 24, 25, 79
-INVALID_SESSION_TIMEOUT = 26
+INVALID_SESSION_TIMEOUT, INVALID_REQUEST = 26, 42
 
 
 class ConsumerGroupRequests(RawRequestCase):
@@ -43,6 +50,25 @@ class ConsumerGroupRequests(RawRequestCase):
                     self.assertEqual(client.call(api, 2, GroupId="")["ErrorCode"], INVALID_GROUP_ID, api)
                 reply = client.call("JoinGroup", 2, GroupId=self.name, MemberId="member", SessionTimeoutMs=-1)
                 self.assertEqual((reply["ErrorCode"], reply["MemberId"]), (INVALID_SESSION_TIMEOUT, "member"))
+
+    def test_a_missing_protocol_in_sync_group_takes_precedence_over_a_denial(self):
+        def error(protocol_type):
+            fields = dict(GroupId=self.name, ProtocolType=protocol_type, ProtocolName="range")
+            return self.ask("SyncGroup", 5, **fields)["ErrorCode"]
+
+        self.place = next(iter(self.cluster.nodes))
+        self.deny("Read", "--group", self.name)
+        self.until(lambda: error("consumer") == GROUP_DENIED, "the group is denied")
+        self.assertEqual(error(None), INCONSISTENT_GROUP_PROTOCOL)
+
+    def test_an_invalid_share_member_id_takes_precedence_over_a_denied_topic(self):
+        def error(member):
+            fields = dict(GroupId=self.name, MemberId=member, SubscribedTopicNames=[self.name])
+            return self.ask("ShareGroupHeartbeat", 1, **fields)["ErrorCode"]
+
+        self.deny("Describe", "--topic", self.name)
+        self.until(lambda: error(36 * "m") == TOPIC_DENIED, "the topic is denied")
+        self.assertEqual([error(""), error(37 * "m")], 2 * [INVALID_REQUEST])
 
     def test_member_joins_with_only_an_empty_regular_expression(self):
         self.join_consumer_member(SubscribedTopicRegex="")

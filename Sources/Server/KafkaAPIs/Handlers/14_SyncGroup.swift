@@ -14,8 +14,7 @@ enum SyncGroupHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: SyncGroupRequest = try scope.request()
         let context = scope.context
-        // From v5 the protocol type and protocol name are mandatory (KIP-559).
-        if context.version >= 5, wire.protocolType == nil || wire.protocolName == nil {
+        if wire.lacksProtocol(in: context.version) {
             context.respond(response(.error(.inconsistentGroupProtocol)))
             return
         }

@@ -65,11 +65,13 @@ struct AuthorizationGate: Sendable {
     }
 
     /// Returns a gate that skips this gate for a request that the handler rejects as a whole.
+    ///
+    /// - Parameter isRejected: Receives the request and its version.
     func unless<Request: RequestMessage>(
-        _ type: Request.Type, _ isRejected: @escaping @Sendable (Request) -> Bool
+        _ type: Request.Type, _ isRejected: @escaping @Sendable (Request, Int16) -> Bool
     ) -> AuthorizationGate {
         AuthorizationGate { (scope, access) throws(DecodeError) in
-            if isRejected(try scope.request()) { return scope }
+            if isRejected(try scope.request(), scope.context.version) { return scope }
             return try authorize(scope, access)
         }
     }

@@ -16,7 +16,8 @@ extension AuthorizationGate {
                     errorCode: .groupAuthorizationFailed,
                     protocolName: scope.context.version >= 7 ? nil : ""))
         },
-        .syncGroup: .group(SyncGroupRequest.self, .read, \.groupID, \.errorCode),
+        .syncGroup: group(SyncGroupRequest.self, .read, \.groupID, \.errorCode)
+            .unless(SyncGroupRequest.self) { $0.lacksProtocol(in: $1) },
         .heartbeat: .group(HeartbeatRequest.self, .read, \.groupID, \.errorCode),
         .leaveGroup: .group(LeaveGroupRequest.self, .read, \.groupID, \.errorCode),
         .consumerGroupHeartbeat: .groupHeartbeat(
@@ -76,7 +77,7 @@ extension AuthorizationGate {
         }
     }
 
-    /// Returns the gate for the heartbeat of a consumer, share or streams group. It requires READ on the group and
+    /// Returns the gate for the heartbeat of a consumer or streams group. It requires READ on the group and
     /// DESCRIBE on all of `topics`.
     static func groupHeartbeat<Request: RequestMessage>(
         _ type: Request.Type, _ groupID: FieldPath<Request, Identifier>,

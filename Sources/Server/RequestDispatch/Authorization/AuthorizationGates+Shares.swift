@@ -6,9 +6,8 @@ internal import WireMessages
 /// Authorization of the share group and share group offset APIs (KIP-932).
 extension AuthorizationGate {
     static let shareGroups: [ApiKey: AuthorizationGate] = [
-        .shareGroupHeartbeat: .groupHeartbeat(
-            ShareGroupHeartbeatRequest.self, \.groupID, \.errorCode,
-            topics: { $0.subscribedTopicNames ?? [] }),
+        .shareGroupHeartbeat: group(ShareGroupHeartbeatRequest.self, .read, \.groupID, \.errorCode)
+            .then(.checking(ShareGroupHeartbeatRequest.self, authorizeSubscription)),
         .shareGroupDescribe: .perGroup(
             ShareGroupDescribeRequest.self, .describe, \.groupIDs, \.groups,
             else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
@@ -42,4 +41,18 @@ extension AuthorizationGate {
                 allowIf: { $2.authorize(.read, .topic, $0.topicName) },
                 else: { .init(topicName: $0.topicName, errorCode: .topicAuthorizationFailed) })),
     ]
+
+    /// The lengths in bytes that the member ID of a share group may have.
+    private static let shareMemberIDLengths = 1...36
+
+    /// Requires DESCRIBE on the subscribed topics. As in Kafka, an invalid member ID takes precedence over a denial.
+    @Sendable private static func authorizeSubscription(
+        _ request: inout ShareGroupHeartbeatRequest, _ scope: RequestScope,
+        _ access: RequestAuthorizer
+    ) -> AuthorizationResult<ShareGroupHeartbeatResponse> {
+        let topics = request.subscribedTopicNames ?? []
+        if topics.allSatisfy({ access.authorize(.describe, .topic, $0) }) { return .allowed }
+        let isValid = shareMemberIDLengths.contains(request.memberID.utf8.count)
+        return .denied(.init(errorCode: isValid ? .topicAuthorizationFailed : .invalidRequest))
+    }
 }

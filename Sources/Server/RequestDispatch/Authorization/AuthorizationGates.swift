@@ -159,7 +159,7 @@ extension AuthorizationGate {
                     errorMessage: nil,
                     resourceType: $0.resourceType, resourceName: $0.resourceName)
             }
-        ).unless(DescribeConfigsRequest.self) { $0.hasUnknownResourceType },
+        ).unless(DescribeConfigsRequest.self) { request, _ in request.hasUnknownResourceType },
         .alterConfigs: .perEntry(
             AlterConfigsRequest.self, \.resources, \.responses,
             allowIf: { resource, _, access in
