@@ -81,7 +81,9 @@ public struct StreamsHeartbeat: Equatable, Sendable {
         if rebalanceTimeout == nil {
             return invalid("RebalanceTimeoutMs must be provided in first request.")
         }
-        if owned?.isEmpty == false { return invalid("Tasks must be empty when (re-)joining.") }
+        guard owned?.isEmpty == true else {
+            return invalid("Tasks must be non-null and empty when (re-)joining.")
+        }
         guard let topology else { return invalid("Topology must be non-null when (re-)joining.") }
         return topology.validationError
     }

@@ -160,6 +160,7 @@ struct StreamsGroupTests {
         #expect(rejected { $0.topology = nil } == .invalidRequest)
         #expect(rejected { $0.epoch = -3 } == .invalidRequest)
         #expect(rejected { $0.epoch = -2 } == .invalidRequest)
+        #expect(rejected { $0.owned = nil } == .invalidRequest)
         #expect(rejected { $0.isOwnedIncomplete = true } == .invalidRequest)
         #expect(rejected { $0.owned?.active = [TaskID("0", 0)] } == .invalidRequest)
         #expect(rejected { ($0.epoch, $0.topology) = (1, nil) } == .groupIdNotFound)
