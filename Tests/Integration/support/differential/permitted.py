@@ -13,7 +13,7 @@ from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, re
 ABSENT, CLOSED = "<absent>", "connection closed"
 UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
 OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID, INVALID_REQUIRED_ACKS = 45, 87, 111, 21
-THROTTLING_QUOTA_EXCEEDED, PRODUCER_FENCED = 89, 90
+UNKNOWN_MEMBER_ID, INVALID_TXN_STATE, THROTTLING_QUOTA_EXCEEDED, PRODUCER_FENCED = 25, 48, 89, 90
 # The timestamp in ListOffsets that selects the record with the largest timestamp.
 MAX_TIMESTAMP = -3
 # These fields contain sentences for people.
@@ -250,6 +250,14 @@ def shows_group_of_failed_commit(difference):
     return is_shown and bool(responses) and all(codes)
 
 
+def fails_sync_of_removed_member(difference):
+    """Returns true if only Martlet responds to the held SyncGroup request of a member that the step has removed."""
+    if difference.api != "SyncGroup" or len(difference.path) > 1 or difference.kafka != ABSENT:
+        return False
+    is_leave = isinstance(difference.step, Request) and difference.step.api == "LeaveGroup"
+    return is_leave and difference.martlet != CLOSED and difference.martlet["ErrorCode"] == UNKNOWN_MEMBER_ID
+
+
 def follows_repeated_protocol(difference):
     def repeats_protocol(step):
         names = [each["Name"] for each in step.fields["Protocols"]] if step.api == "JoinGroup" else []
@@ -258,11 +266,11 @@ def follows_repeated_protocol(difference):
     return difference.api == "JoinGroup" and difference.is_error(23) and follows(difference, repeats_protocol)
 
 
-def ends_transaction_of_successor(difference):
+def ends_transaction_of_successor(difference, kafka_code):
     def is_successor(step):
         return step.api == "EndTxn" and step.version < 5 and step.actor != difference.step.actor
 
-    is_fenced = difference.api == "EndTxn" and difference.is_error(0) and difference.martlet == PRODUCER_FENCED
+    is_fenced = difference.api == "EndTxn" and difference.is_error(kafka_code) and difference.martlet == PRODUCER_FENCED
     return is_fenced and difference.step.version >= 5 and follows(difference, is_successor)
 
 
@@ -322,6 +330,9 @@ THROWING_WITHOUT_EFFECT += ("WriteTxnMarkers", "CreateDelegationToken", "Metadat
 THROWING_WITH_EFFECT = ("JoinGroup", "AlterShareGroupOffsets", "ShareFetch", "ShareAcknowledge")
 CLASSIC_GROUP_APIS = ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", "DescribeGroups", "ListGroups")
 REPEATED_WRITE = "A topic or partition that Produce lists twice, or an entity that AlterClientQuotas lists twice"
+FENCED_END_TXN = (
+    "The EndTxn request of a fenced KIP-890 producer, after a successor with the older protocol has ended a transaction"
+)
 UNHANDLED_EXCEPTION = "A request at which Kafka throws an unhandled exception"
 
 # MARK: The table
@@ -387,7 +398,12 @@ PERMITTED = (
         Scope.STEP,
     ),
     Entry("A transactional Produce request with an invalid `acks`", has_invalid_acks_in_transaction, Scope.HISTORY),
-    Entry("A streams group without members", changes_topology_of_empty_group, Scope.HISTORY),
+    Entry(
+        "A member with a changed topology that joins a streams group without members",
+        changes_topology_of_empty_group,
+        Scope.HISTORY,
+    ),
+    Entry("A waiting SyncGroup request of a member that LeaveGroup removes", fails_sync_of_removed_member),
     Entry("A group whose offset commits have all failed", shows_group_of_failed_commit),
     Entry("A JoinGroup request that lists a protocol twice", follows_repeated_protocol, Scope.HISTORY),
     Entry(
@@ -397,12 +413,8 @@ PERMITTED = (
             and TOPIC_AUTHORIZATION_FAILED in schemas.error_codes(d.ancestor(0, 3))
         ),
     ),
-    Entry(
-        "The EndTxn request of a fenced KIP-890 producer, after a successor with the older protocol has ended a"
-        " transaction",
-        ends_transaction_of_successor,
-        Scope.HISTORY,
-    ),
+    Entry(FENCED_END_TXN, lambda d: ends_transaction_of_successor(d, 0), Scope.HISTORY),
+    Entry(FENCED_END_TXN, lambda d: ends_transaction_of_successor(d, INVALID_TXN_STATE)),
     Entry(
         "The size of a throttled redelivery after the last share session was closed",
         is_throttled_redelivery,
