@@ -21,7 +21,7 @@ INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH =
 INVALID_TOPIC, OUT_OF_ORDER_SEQUENCE, LOG_DIR_NOT_FOUND = 17, 45, 57
 INVALID_UPDATE_VERSION, NOT_ENOUGH_REPLICAS, NO_REASSIGNMENT = 95, 19, 85
 UNACCEPTABLE_CREDENTIAL, INVALID_CONFIG, UNKNOWN_TOPIC_ID = 93, 40, 100
-TRANSACTIONAL_ID_AUTHORIZATION_FAILED = 53
+TRANSACTIONAL_ID_AUTHORIZATION_FAILED, INVALID_REQUIRED_ACKS, INVALID_RECORD = 53, 21, 87
 TOPIC, BROKER, LOGGER = 2, 4, 8
 NO_TOPIC = uuid.UUID(int=0)
 
@@ -778,6 +778,14 @@ class Protocol(unittest.TestCase):
         (topic,) = self.connect(1).call("Produce", 9, **fields)["Responses"]
         codes = [each["ErrorCode"] for each in topic["PartitionResponses"]]
         self.assertEqual(codes, [TRANSACTIONAL_ID_AUTHORIZATION_FAILED] * 2)
+
+    def test_invalid_acks_take_precedence_over_a_batch_without_records_but_not_over_two_batches(self):
+        topic, connection = self.topic(2), self.connect(1)
+        self.eventually(lambda: self.is_led(topic, 2, connection))
+        fields = produce_fields(topic, [(0, batch(b"", 0)), (1, 2 * batch(record(b"v"), 1))], acks=2)
+        (response,) = connection.call("Produce", 9, **fields)["Responses"]
+        codes = [each["ErrorCode"] for each in response["PartitionResponses"]]
+        self.assertEqual(codes, [INVALID_REQUIRED_ACKS, INVALID_RECORD])
 
     def test_the_error_message_of_a_success_is_null_or_empty_as_in_kafka(self):
         call = self.connect(1).call

@@ -148,12 +148,12 @@ private struct FlattenedProduceRequest {
         }
     }
 
+    /// Returns true if the length and the magic describe exactly one batch. The other fields may be invalid.
     private static func isOneBatch(_ records: SharedBytes) -> Bool {
-        do throws(RecordBatchError) {
-            return try RecordBatchHeader(records).sizeInBytes == records.count
-        } catch {
-            return false
-        }
+        guard records.count >= RecordBatchHeader.size else { return false }
+        let length: Int32 = records.integer(at: RecordBatchHeader.FieldOffset.batchLength)
+        let magic: Int8 = records.integer(at: RecordBatchHeader.FieldOffset.magic)
+        return magic == 2 && Int(length) + RecordBatchHeader.lengthPrefix == records.count
     }
 
     func response(
