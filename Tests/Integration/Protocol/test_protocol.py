@@ -435,6 +435,23 @@ class Protocol(unittest.TestCase):
             ended = self.epoch_end(connection, topic, epoch, current_leader_epoch=requested)
             self.assertEqual(ended.error_code, error)
 
+    def test_the_latest_offset_for_a_debugging_tool_is_the_log_end_offset(self):
+        topic = self.topic()
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "transactional.id": topic, "log_level": 0})
+        producer.init_transactions(60)
+        producer.begin_transaction()
+        self.addCleanup(producer.abort_transaction, 60)
+        producer.produce(topic, b"value", partition=0)
+        self.assertEqual(producer.flush(60), 0)
+        connection = self.connect(self.leader(topic)[0])
+
+        def latest(replica):
+            topics = [{"Name": topic, "Partitions": [{"PartitionIndex": 0, "Timestamp": -1}]}]
+            response = connection.call("ListOffsets", 2, ReplicaId=replica, IsolationLevel=1, Topics=topics)
+            return response["Topics"][0]["Partitions"][0]["Offset"]
+
+        self.assertEqual([latest(-1), latest(-2)], [0, 1])
+
     def test_follower_serves_fetches_of_tools_and_consumers(self):
         topic = self.topic()
         self.write(topic, 3)

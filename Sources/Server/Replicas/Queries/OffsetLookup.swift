@@ -217,7 +217,7 @@ package enum OffsetLookup {
                 lookupResult.error = unavailable
                 return nil
             }
-            setResult(partition.readableEnd(for: lookup.reader), of: partition, &lookupResult)
+            setResult(visibleEnd(of: partition, lookup), of: partition, &lookupResult)
             lookupResult.epoch = partition.leader?.leaderEpoch.rawValue ?? -1
         case SpecialTimestamp.earliest:
             setResult(log.earliestOffset, of: partition, &lookupResult)
@@ -252,13 +252,24 @@ package enum OffsetLookup {
         return nil
     }
 
+    private static func isFromTool(_ lookup: PartitionLookup) -> Bool {
+        guard case .consumer(_, let location) = lookup.reader else { return false }
+        return location?.isTool == true
+    }
+
+    /// Returns the offset at which the lookup ends. As in Kafka, a debugging tool also sees uncommitted records.
+    private static func visibleEnd(of partition: Partition, _ lookup: PartitionLookup) -> Offset {
+        isFromTool(lookup) ? partition.log.logEndOffset : partition.readableEnd(for: lookup.reader)
+    }
+
     /// Returns a retriable error while a new leader's high watermark may be lower than one that clients have already
     /// seen. Until then the leader cannot report the latest offset or that no record matches (KIP-207).
     private static func offsetNotAvailableError(of partition: Partition, _ lookup: PartitionLookup)
         -> ErrorCode?
     {
         let isCurrent =
-            lookup.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
+            lookup.reader.isFollower || isFromTool(lookup)
+            || partition.leader?.isHighWatermarkCurrent ?? true
         return isCurrent ? nil : lookup.version >= 5 ? .offsetNotAvailable : .leaderNotAvailable
     }
 
@@ -266,7 +277,7 @@ package enum OffsetLookup {
         _ found: TimestampOffset?, of partition: Partition, _ lookup: PartitionLookup,
         _ lookupResult: inout PartitionLookupResult
     ) {
-        guard let found, found.offset < partition.readableEnd(for: lookup.reader) else {
+        guard let found, found.offset < visibleEnd(of: partition, lookup) else {
             lookupResult.error = offsetNotAvailableError(of: partition, lookup) ?? .none
             return
         }
