@@ -23,8 +23,10 @@ extension Admin {
         of partition: TopicPartition, at broker: BrokerID, within limit: Duration
     ) async throws(ClientError) -> Range<Offset> {
         let start = try await position(.earliestLocal, of: partition, at: broker, within: limit)
+        // ListOffsets returns the log end offset to a debugging tool, so only a fetch shows the high watermark.
         let end = try await position(.latest, of: partition, at: broker, within: limit)
-        return start..<max(start, end)
+        let fetched = try await read(partition, at: broker, from: end, atMost: 1, within: limit)
+        return start..<max(start, fetched.highWatermark)
     }
 
     private func position(
