@@ -167,8 +167,8 @@ class OnACluster(unittest.TestCase):
                 "warning: log.retenion.ms is not a known broker setting, so Martlet ignores "
                 "it (did you mean log.retention.ms?).\n",
             )
-        self.assertIn("num.io.threads has no effect", run(*alter, "--add-config", "num.io.threads=8").stderr)
-        self.assertEqual(run(*alter, "--delete-config", "num.io.threads").stderr, "")
+        for change in ("--add-config", "num.io.threads=8"), ("--delete-config", "num.io.threads"):
+            self.assertIn("num.io.threads has no effect", run(*alter, *change).stderr)
 
     def test_connection_creation_rate_quota_limits_connections_per_ip(self):
         self.tool("configs", "--alter", "--ip", "127.0.0.2", "--add-config", "connection_creation_rate=3", check=True)
