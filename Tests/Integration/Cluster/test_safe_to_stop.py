@@ -50,6 +50,8 @@ class StopCase(unittest.TestCase):
         """Rejects the new connections from a node to a port. The open connections keep working."""
         file = pathlib.Path(self.cluster.nodes[source].directory, "firewall")
         file.write_text(str(port))
+        # A node reuses the result of a link probe for 200 ms.
+        time.sleep(0.25)
         try:
             yield
         finally:

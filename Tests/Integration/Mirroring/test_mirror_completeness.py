@@ -113,7 +113,9 @@ class DegradedDestination(MirrorTestCase):
 
     def test_a_failover_keeps_the_records_that_were_copied_while_too_few_replicas_were_in_sync(self):
         self.admin(self.destination, "configs", "--alter", "--topic", "orders", "--add-config", "min.insync.replicas=3")
-        self.destination.nodes[3].terminate()
+        # A new leader would not resume the copy before its high watermark has advanced.
+        follower = self.destination.nodes[self.mirror.topic("orders")["partitions"][0]["leader"] % 3 + 1]
+        follower.terminate()
         write(self.source, "orders", "cde")
 
         def is_stalled():
@@ -125,7 +127,7 @@ class DegradedDestination(MirrorTestCase):
         stop = self.mirror.spawn(*STOP)
         self.addCleanup(stop.kill)
         self.until("the start of the failover", lambda: self.mirror.topic("orders")["state"] == "STOPPING")
-        self.destination.nodes[3].start()
+        follower.start()
         self.assertIn("Point the clients at this cluster.", stop.communicate(timeout=LIMIT)[0])
         self.assertEqual(len(read(self.destination, "orders")), 5)
 
