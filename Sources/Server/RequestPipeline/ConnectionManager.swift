@@ -168,7 +168,7 @@ package final class ConnectionManager {
             [
                 "listener": listener.name,
                 "cause": "New connections wait, because they exceed max.connection.creation.rate.",
-                "remedy": "Let the clients reuse their connections, or raise that limit.",
+                "remedy": Remedy.raiseConnectionLimits,
             ])
     }
 

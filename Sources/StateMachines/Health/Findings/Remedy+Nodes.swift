@@ -192,7 +192,8 @@ extension Remedy {
         "stop or correct any client that opens connections without closing them")
 
     package static let raiseConnectionLimits = keepingData(
-        "raise max.connections or max.connections.per.ip, which takes effect without a restart")
+        "raise max.connections, max.connections.per.ip or max.connection.creation.rate, which takes effect "
+            + "without a restart")
 
     package static let raiseMemoryLimit = keepingData(
         "raise the node's memory limit, and restart the node")
