@@ -120,7 +120,6 @@ package final class Shard {
     package func processEnded() {
         connect(to: ShardGroup([]))
         disconnectFromCluster()
-        for partition in replicaManager.partitions.values { partition.processEnded() }
         // Parked requests in the partitions refer back to the shard.
         replicaManager.partitions = [:]
         replicaManager.remoteLogs = nil

@@ -118,11 +118,13 @@ extension ReplicaManager {
                 ReplicaSize(
                     name: partition.name, path: partition.directory.path, size: partition.log.size,
                     lag: lag))
-            guard let future = partition.future, future.isMove else { continue }
+            guard let future = partition.future, future.directory !== partition.directory else {
+                continue
+            }
             sizes.append(
                 ReplicaSize(
                     name: partition.name, path: future.directory.path, size: future.log.size,
-                    lag: future.lag, isFuture: true))
+                    lag: partition.futureLogLag, isFuture: true))
         }
         return sizes
     }

@@ -1,8 +1,9 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 internal import LogDirectories
-package import LogManager
-package import LogStorage
+internal import LogManager
+internal import LogStorage
 internal import Model
 internal import Ports
 internal import Records
@@ -21,8 +22,9 @@ internal import Telemetry
 ///
 /// If the target directory fills up, the driver deletes the future log to free space for other writes.
 ///
-/// The partition's `ReplicaLifecycle` holds the state of the move or rebuild. Confined to the partition's event loop.
-package final class FutureReplica {
+/// The partition's `ReplicaLifecycle` holds the state of the move or rebuild. The partition has no reference to the
+/// driver, which only its pending step retains. Confined to the partition's event loop.
+final class FutureReplica {
     /// A function that starts the next step of filling the leader section of a rebuild, and returns false once that
     /// section is complete. Each step ends with a call of `scheduleStep`, `copyChunk` or `appendFetched`.
     typealias LeaderSection = (FutureReplica) -> Bool
@@ -33,17 +35,13 @@ package final class FutureReplica {
     /// The period within which the lag must shrink. Otherwise the driver reports that the copy falls behind.
     private static let progressInterval = Duration.seconds(20)
 
-    package let directory: LogDirectoryHandle
-    package let log: PartitionLog
-    private unowned let partition: Partition
+    private let future: FutureLog
+    private let partition: Partition
     private let loop: any EventLoop
     /// The value is nil for a move between log directories, which copies only the local log.
     private let leaderSection: LeaderSection?
-    private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
     private var waitsForRepair = false
-    /// Incremented when the source log changes in a way that invalidates a chunk in flight.
-    private var generation = 0
     /// The source log's end offset when the copy began. The records below this offset may not be in the page cache.
     private let initialEnd: Offset
     /// The number of bytes that the previous sync before the swap has covered.
@@ -52,50 +50,33 @@ package final class FutureReplica {
     private var lagSample: (lag: Int64, time: Instant)?
 
     init(
-        _ log: PartitionLog, in directory: LogDirectoryHandle, of partition: Partition,
-        with leaderSection: LeaderSection?
+        filling future: FutureLog, of partition: Partition, with leaderSection: LeaderSection? = nil
     ) {
         self.leaderSection = leaderSection
-        self.log = log
-        self.directory = directory
+        self.future = future
         self.partition = partition
         loop = partition.context.loop
         initialEnd = partition.log.logEndOffset
     }
 
-    /// The number of offsets by which the future log lags behind the current log.
-    package var lag: Int64 { max(0, partition.log.logEndOffset - log.logEndOffset) }
+    var log: PartitionLog { future.log }
+    private var directory: LogDirectoryHandle { future.directory }
+    private var isRebuild: Bool { leaderSection != nil }
 
-    package var isMove: Bool { directory !== partition.directory }
-    var isRebuild: Bool { leaderSection != nil }
+    /// True once the partition has discarded the future log or swapped it in. The driver then ignores the results of
+    /// its operations in flight.
+    var isStopped: Bool { partition.future !== future }
 
-    /// True until the future log begins to replace the current log, or until this future replica is stopped.
+    /// True until the future log begins to replace the current log, or until the driver is stopped.
     private var isCopying: Bool { !isStopped && !partition.lifecycle.isSwapping }
 
     func start() { step() }
-
-    /// Stops copying to the future log. The results of operations in flight are ignored.
-    func stop() { isStopped = true }
-
-    /// Handles a truncation of the source log, or its restart at another offset.
-    func sourceChanged() {
-        // The local records that were to follow the section fetched from the leader may have been truncated.
-        guard !isRebuild else { return partition.abandonCopyFromLeader() }
-        generation += 1
-        guard isCopying else { return }
-        let source = partition.log
-        withTargetLog { () throws(LogError) in
-            if log.logEndOffset > source.logEndOffset {
-                _ = try log.truncate(to: source.logEndOffset, now: loop.wallTime)
-            }
-        }
-    }
 
     // MARK: Copying
 
     private func step() {
         guard isCopying, !partition.isOffline else { return }
-        guard !directory.isFull else { return handleTargetFull() }
+        guard !directory.isFull else { return targetFailed(directory.noSpace) }
         let source = partition.log
         withTargetLog { () throws(LogError) in
             if log.logEndOffset < source.logStartOffset {
@@ -144,7 +125,7 @@ package final class FutureReplica {
     func copyChunk(_ offsets: Range<Offset>) {
         guard let slice = readChunk(offsets) else { return }
         guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
-        let (me, began) = (LoopBound(self, on: loop), generation)
+        let (me, began) = (LoopBound(self, on: loop), future.generation)
         let check = partition.log.readCheck(for: slice)
         partition.directory.background.perform {
             let chunk = Result { () throws(LogError) -> Chunk in
@@ -160,7 +141,7 @@ package final class FutureReplica {
     private func handleChunk(_ chunk: Result<Chunk, LogError>, _ began: Int) {
         guard isCopying, !partition.isOffline else { return }
         // If the source log was truncated during the read, the bytes may be stale.
-        guard began == generation else { return step() }
+        guard began == future.generation else { return step() }
         switch chunk {
         case .failure(let error): sourceFailed(error)
         case .success((_, .corrupt(let offsets))): waitForRepair(of: offsets)
@@ -183,12 +164,24 @@ package final class FutureReplica {
 
     /// Reports a copy that cannot outrun the partition's writes, and schedules the next step.
     private func chunkAppended(_ count: Int) {
+        let lag = partition.futureLogLag
         if let sample = lagSample, loop.now - sample.time >= Self.progressInterval {
-            if lag >= sample.lag { partition.reportGrowingLag(of: self) }
+            if lag >= sample.lag { reportGrowingLag(lag) }
             lagSample = nil
         }
         lagSample = lagSample ?? (lag, loop.now)
         throttle(count, copiedAt: loop.now)
+    }
+
+    private func reportGrowingLag(_ lag: Int64) {
+        partition.context.node.log.error(
+            "futureLogFallsBehind",
+            [
+                "partition": partition.name, "to": directory.path, "lag": lag,
+                "cause":
+                    "The partition grows faster than its move or rebuild can copy the records.",
+                "remedy": Remedy.raiseCopyThrottle,
+            ])
     }
 
     /// Delays the next step after a chunk of `count` bytes to enforce `replica.alter.log.dirs.io.max.bytes.per.second`.
@@ -200,9 +193,7 @@ package final class FutureReplica {
         guard rate < .max, rate > 0 else { return scheduleStep(after: .zero) }
         let remaining = Duration.seconds(Double(count) / Double(rate)) - (loop.now - start)
         guard remaining > .seconds(1) else { return scheduleStep(after: remaining) }
-        loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in
-            self?.throttle(count, copiedAt: start)
-        }
+        loop.scheduleTimer(at: loop.now + .seconds(1)) { self.throttle(count, copiedAt: start) }
     }
 
     func scheduleStep(after delay: Duration) {
@@ -210,7 +201,7 @@ package final class FutureReplica {
             let me = LoopBound(self, on: loop)
             return me.post { $0.step() }
         }
-        loop.scheduleTimer(at: loop.now + delay) { [weak self] in self?.step() }
+        loop.scheduleTimer(at: loop.now + delay) { self.step() }
     }
 
     // MARK: Fetching from other replicas
@@ -260,7 +251,7 @@ package final class FutureReplica {
 
     /// Syncs the future log, and then continues the copy or the swap.
     private func sync(_ ticket: FlushRequest) {
-        let (me, began) = (LoopBound(self, on: loop), generation)
+        let (me, began) = (LoopBound(self, on: loop), future.generation)
         directory.flusher.sync([ticket], on: loop) { failure in
             me.take().synced(ticket, failure, began)
         }
@@ -270,7 +261,7 @@ package final class FutureReplica {
         guard !isStopped, !partition.isOffline else { return }
         withTargetLog { () throws(LogError) in
             if let failure { throw .file(failure.asSyncFailure) }
-            guard began == generation else { return step() }
+            guard began == future.generation else { return step() }
             log.flushCompleted(ticket)
             if isCopying { step() } else { try finishSwap() }
         }
@@ -311,11 +302,12 @@ package final class FutureReplica {
         // DeleteRecords may have advanced the log start offset during the sync. The future log must sync the new offset
         // before the swap. Otherwise the deleted records could reappear after a power loss.
         guard try !log.inheritStartOffset(of: partition.log) else { return try syncAndFinishSwap() }
-        let decision = partition.decideReplacement(by: self)
+        let decision = partition.decideReplacement(by: future)
         guard decision.isPermitted else { return partition.discardReplacement() }
-        let left = withSourceLog { () throws(LogError) in try partition.renameForSwap(with: self) }
+        let left = withSourceLog { () throws(LogError) in try partition.renameForSwap(with: future)
+        }
         guard let left else { return }
-        try partition.swapLog(for: self, leaving: left, decision)
+        try partition.swapLog(for: future, leaving: left, decision)
     }
 
     // MARK: Failures
@@ -363,39 +355,18 @@ package final class FutureReplica {
         scheduleStep(after: Self.retryBackoff)
     }
 
-    private func handleTargetFull() {
-        partition.reportFailure(in: directory, directory.noSpace, isRebuild: isRebuild)
-        partition.discardReplacement()
+    private func targetFailed(_ error: LogError) {
+        partition.futureLogFailed(in: directory, error, isRebuild: isRebuild)
     }
 
-    /// Runs `body`, which accesses the future log, and treats a failure as one of the target directory. The partition
-    /// then stays in the source directory. A corrupt batch is not blamed on the target directory, because it came from
-    /// the source log or from another replica.
+    /// Runs `body`, which accesses the future log, and treats a failure as one of the target directory. A corrupt
+    /// batch in a move came from the source log, so the move waits for the repair of that log.
     private func withTargetLog(_ body: () throws(LogError) -> Void) {
         do throws(LogError) {
             try body()
         } catch {
             partition.unblockAppends()
-            if error.isCorruption {
-                return isRebuild
-                    ? partition.rebuildFailed(.failure(error.description)) : waitForRepair()
-            }
-            guard !error.isNoSpace else {
-                directory.markFull()
-                return handleTargetFull()
-            }
-            // Take the future log's directory offline, unless both of these conditions hold:
-            // - The error is a resource shortage, such as too many open files.
-            // - The future log belongs to a rebuild. Such a future log usually shares its log directory with the
-            //   current log, so the current log would go offline too.
-            if !isRebuild || !error.isResourceShortage {
-                // Take the directory offline before calling `reportFailure`, so that the future log is not deleted. The
-                // error may have interrupted the swap of the current log and the future log. In that case, the future
-                // log may be the partition's only log at the next startup.
-                partition.replicaManager.failDirectory(directory, error, partition.name)
-            }
-            partition.reportFailure(in: directory, error, isRebuild: isRebuild)
-            stop()
+            if error.isCorruption, !isRebuild { waitForRepair() } else { targetFailed(error) }
         }
     }
 }

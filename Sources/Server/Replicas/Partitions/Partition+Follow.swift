@@ -116,7 +116,7 @@ extension Partition {
     /// Updates the replica's state after its log was truncated.
     func logTruncated() throws(LogError) {
         truncationClassifier.truncated(to: log.logEndOffset)
-        future?.sourceChanged()
+        truncateFutureLog()
         lowerCheckpointsToLogEnd()
         syncIfNeeded()
         try forgetRemovedUnreliableRecords()
@@ -172,7 +172,7 @@ extension Partition {
         if role == .idle { setIdleRole(highWatermark: offset) }
         lowerCheckpointsToLogEnd()
         follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
-        future?.sourceChanged()
+        truncateFutureLog()
         fetchWatches.recordChange()
         syncIfNeeded()
     }

@@ -1,4 +1,3 @@
-internal import Health
 internal import LogDirectories
 internal import LogIntegrity
 package import LogManager
@@ -38,8 +37,14 @@ extension Partition {
         }
         if let future, future.directory === target { return }
         discardReplacement()
-        if target !== directory { copy(into: target, resuming: copied) }
+        guard target !== directory,
+            let future = createFutureLog(in: target, from: .ownLog, resuming: copied)
+        else { return }
+        replicaManager.moveStarted(into: future, of: self)
     }
+
+    /// The number of offsets by which the future log lags behind the current log, or zero without a future log.
+    package var futureLogLag: Int64 { max(0, log.logEndOffset - (future?.log ?? log).logEndOffset) }
 
     /// The log directory in which a rebuild creates this replica's future log.
     ///
@@ -49,7 +54,9 @@ extension Partition {
 
     /// Starts to rebuild this replica, by creating a future log. The future log gets its older records from the leader,
     /// and its remaining records from the current log.
-    func copyFromLeader(with leaderSection: @escaping FutureReplica.LeaderSection) {
+    ///
+    /// - Returns: The empty future log, which the caller must fill, or nil if the attempt has failed.
+    func beginCopyFromLeader() -> FutureLog? {
         let target = rebuildDirectory
         discardReplacement()
         let keepsIntactRecords =
@@ -60,7 +67,7 @@ extension Partition {
         // The cleaner checkpoint of this log must not be applied to the copy.
         log.resetCleanerOffset()
         context.controlPlane?.run { $0.requestCheckpoints() }
-        copy(into: target, with: leaderSection)
+        return createFutureLog(in: target, from: .leader)
     }
 
     /// Stops rebuilding this replica from the leader's log, and discards the incomplete future log. If the replica was
@@ -69,6 +76,19 @@ extension Partition {
         guard lifecycle.source == .leader, let target = future?.directory else { return }
         discardReplacement()
         if !target.isOffline, !target.isFull { move(to: target) }
+    }
+
+    /// Adjusts the future log after a truncation of the current log, or after its restart at another offset.
+    func truncateFutureLog() {
+        // The local records that were to follow the leader section may have been truncated.
+        guard lifecycle.source == .ownLog, let future else { return abandonCopyFromLeader() }
+        future.generation += 1
+        guard !lifecycle.isSwapping, future.log.logEndOffset > log.logEndOffset else { return }
+        do throws(LogError) {
+            _ = try future.log.truncate(to: log.logEndOffset, now: context.loop.wallTime)
+        } catch {
+            futureLogFailed(in: future.directory, error, isRebuild: false)
+        }
     }
 
     /// Returns true if `target` is not full and has at least `bytes` of free space.
@@ -83,57 +103,54 @@ extension Partition {
         }
     }
 
-    private func copy(
-        into target: LogDirectoryHandle, resuming copied: PartitionLog? = nil,
-        with leaderSection: FutureReplica.LeaderSection? = nil
-    ) {
-        let isRebuild = leaderSection != nil
+    private func createFutureLog(
+        in target: LogDirectoryHandle, from source: ReplicaLifecycle.Source,
+        resuming copied: PartitionLog? = nil
+    ) -> FutureLog? {
+        let isRebuild = source == .leader
         do throws(LogError) {
             try log.endCleaning()
             let copy =
                 if let copied { try prepareFutureLogForReuse(copied) } else {
                     try emptyCopy(in: target)
                 }
-            let futureReplica = FutureReplica(copy, in: target, of: self, with: leaderSection)
-            future = futureReplica
-            lifecycle.buildStarted(from: isRebuild ? .leader : .ownLog)
+            future = FutureLog(copy, in: target)
+            lifecycle.buildStarted(from: source)
             replicaManager.storage.addReplica(target)
             if isRebuild {
                 context.node.log.info("replicaRebuildStarted", ["partition": name])
             } else {
                 context.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
             }
-            futureReplica.start()
+            return future
         } catch {
-            reportFailure(in: target, error, isRebuild: isRebuild)
-            if error.isNoSpace {
-                target.markFull()
-            } else if !isRebuild || !error.isResourceShortage {
-                replicaManager.failDirectory(target, error, name)
-            }
+            futureLogFailed(in: target, error, isRebuild: isRebuild)
+            return nil
         }
     }
 
-    /// Handles a failure of the future log in the directory `target`. For a move between log directories, this method
-    /// logs an error. A rebuild discards the future log and retries later.
-    func reportFailure(in target: LogDirectoryHandle, _ error: LogError, isRebuild: Bool) {
+    /// Handles a failure of the future log in the directory `target`. The replica keeps its current log. A move ends
+    /// with an error, and a rebuild is retried later.
+    func futureLogFailed(in target: LogDirectoryHandle, _ error: LogError, isRebuild: Bool) {
+        // A rebuild usually shares its directory with the current log, so a resource shortage must not fail that
+        // directory. A corrupt batch may have come from another log.
+        if error.isNoSpace {
+            target.markFull()
+        } else if !error.isCorruption, !isRebuild || !error.isResourceShortage {
+            // The directory must go offline first, so that the future log is not deleted. If the error has interrupted
+            // the swap, the future log may be the partition's only log at the next startup.
+            replicaManager.failDirectory(target, error, name)
+        }
         guard !isRebuild else {
             return rebuildFailed(error.isNoSpace ? .noSpace : .failure(error.description))
         }
-        context.node.log.error(
-            "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
+        reportFailedMove(to: target, error)
+        discardReplacement()
     }
 
-    /// Reports a move or a rebuild that cannot end at the current rate of writes.
-    func reportGrowingLag(of future: FutureReplica) {
+    private func reportFailedMove(to target: LogDirectoryHandle, _ error: LogError) {
         context.node.log.error(
-            "futureLogFallsBehind",
-            [
-                "partition": name, "to": future.directory.path, "lag": future.lag,
-                "cause":
-                    "The partition grows faster than its move or rebuild can copy the records.",
-                "remedy": Remedy.raiseCopyThrottle,
-            ])
+            "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
     }
 
     /// Prepares a future log left by a previous broker process for reuse. Empties it if it may no longer match the
@@ -193,11 +210,10 @@ extension Partition {
         do throws(LogError) {
             try moved.log.close()
         } catch {
-            reportFailure(in: moved.directory, error, isRebuild: false)
+            reportFailedMove(to: moved.directory, error)
             return nil
         }
         future = nil
-        moved.stop()
         lifecycle.replacementEnded()
         return moved.directory
     }
@@ -209,7 +225,6 @@ extension Partition {
     func discardReplacement() {
         guard let ended = future else { return }
         future = nil
-        ended.stop()
         unblockAppends()
         lifecycle.replacementEnded()
         replicaManager.storage.removeReplica(ended.directory)

@@ -91,7 +91,7 @@ extension Partition {
     func startRebuildIfNeeded() {
         guard lifecycle.rebuild == nil, follower != nil, rebuildCause != nil else { return }
         lifecycle.rebuild = LogRebuild()
-        replicaManager.rebuilder.schedulePoll(of: key)
+        replicaManager.rebuildRequired(of: key)
     }
 
     /// Stops rebuilding this replica's log from the leader's log, and discards the incomplete future log.

@@ -14,19 +14,19 @@ extension Partition {
     /// Asks the `RemovalPolicy` whether the future log may replace the current log. The result also states whether the
     /// current log's files must then be set aside.
     ///
-    /// - Parameter moved: The future replica, whose log must be complete.
-    func decideReplacement(by moved: FutureReplica) -> RemovalPolicy.Decision {
+    /// - Parameter moved: The future log, which must be complete.
+    func decideReplacement(by moved: FutureLog) -> RemovalPolicy.Decision {
         let end = moved.log.logEndOffset
-        let sender = moved.isRebuild ? followedLeadership : nil
+        let sender = lifecycle.source == .leader ? followedLeadership : nil
         let reason: RemovalReason = sender.map { .rebuilt($0, end: end) } ?? .moved(end: end)
         return decideRemoval(of: log.logStartOffset..<log.logEndOffset, reason)
     }
 
-    /// Durably renames the directory of the partition's current log, so that the log of the future replica `moved` can
+    /// Durably renames the directory of the partition's current log, so that the future log `moved` can
     /// replace the current log. Blocks briefly on disk I/O.
     ///
     /// - Returns: The path of the renamed directory, or nil if the current log has no files.
-    func renameForSwap(with moved: FutureReplica) throws(LogError) -> String? {
+    func renameForSwap(with moved: FutureLog) throws(LogError) -> String? {
         try writeMoveMarker(to: moved.directory)
         let fileSystem = context.node.world.fileSystem
         do throws(LogError) {
@@ -59,7 +59,7 @@ extension Partition {
     ///
     /// The caller moves the future log to this path before swapping it with the current log. If the broker crashes
     /// during the swap, the next startup finds the future log at this path.
-    private func completePath(of moved: FutureReplica) -> String {
+    private func completePath(of moved: FutureLog) -> String {
         guard moved.directory === directory else { return moved.log.directory }
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
     }
@@ -120,10 +120,11 @@ extension Partition {
     /// - Parameter decision: The result of `decideReplacement`. It determines whether the old log is deleted or set
     ///   aside.
     func swapLog(
-        for moved: FutureReplica, leaving path: String?, _ decision: RemovalPolicy.Decision
+        for moved: FutureLog, leaving path: String?, _ decision: RemovalPolicy.Decision
     ) throws(LogError) {
         precondition(decision.isPermitted, "the removal policy must have permitted the swap")
         let (old, oldDirectory, new) = (log, directory, moved.directory)
+        let isMove = lifecycle.source == .ownLog
         precondition(
             moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
         let opened: PartitionLog
@@ -143,7 +144,6 @@ extension Partition {
             }
         }
         future = nil
-        moved.stop()
         replicaManager.storage.removeReplica(oldDirectory)
         install(opened, in: new)
         if rebuildCause == nil { endRebuild() }
@@ -151,7 +151,7 @@ extension Partition {
         checkForDamage()
         if new.hasStaleCheckpoints(name) { log.markRecoveryPointUnknown() }
         context.controlPlane?.run { $0.requestCheckpoints() }
-        if !moved.isRebuild {
+        if isMove {
             context.node.log.info(
                 "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
         } else {
@@ -203,7 +203,7 @@ extension Partition {
     }
 
     /// Renames the future log to the partition's directory name and reopens it there.
-    private func openInPlace(_ moved: FutureReplica) throws(LogError) -> PartitionLog {
+    private func openInPlace(_ moved: FutureLog) throws(LogError) -> PartitionLog {
         let (fileSystem, new) = (context.node.world.fileSystem, moved.directory)
         let target = new.path(of: name)
         if moved.log.isOnDisk {
@@ -223,7 +223,7 @@ extension Partition {
 
     /// Rolls back a failed log swap. The future log is renamed back, because otherwise the next startup would find two
     /// current logs.
-    private func rollBackSwap(from path: String?, instead moved: FutureReplica) {
+    private func rollBackSwap(from path: String?, instead moved: FutureLog) {
         let completePath = completePath(of: moved)
         if moved.log.isOnDisk {
             renameFutureLog(from: moved.directory.path(of: name), to: completePath)

@@ -21,9 +21,8 @@ package final class Partition {
     /// The operation in progress on the log, if any: copying it to a future log, replacing it with that future log, or
     /// truncating it. The value also holds the state of a rebuild.
     var lifecycle = ReplicaLifecycle()
-    /// The writer of the future log. The value is nil unless the replica is moving to another log directory or is
-    /// rebuilding its log.
-    package var future: FutureReplica?
+    /// The future log, or nil unless the replica is moving to another log directory or is rebuilding its log.
+    package var future: FutureLog?
     var truncationClassifier: TruncationClassifier
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
@@ -418,9 +417,6 @@ package final class Partition {
         failWaiters(.kafkaStorageError)
         fetchWatches.fireAll()
     }
-
-    /// Releases the future replica. The simulator calls this method when it ends a broker's process.
-    package func processEnded() { future = nil }
 
     /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.
     func retire() {

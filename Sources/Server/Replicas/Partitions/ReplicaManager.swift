@@ -152,6 +152,16 @@ package final class ReplicaManager {
         }
     }
 
+    // MARK: Future logs
+
+    /// Starts the driver of a move, for which `partition` has created the `future` log.
+    func moveStarted(into future: FutureLog, of partition: Partition) {
+        FutureReplica(filling: future, of: partition).start()
+    }
+
+    /// Makes the rebuilder poll a follower that needs a rebuild.
+    func rebuildRequired(of key: PartitionKey) { rebuilder.schedulePoll(of: key) }
+
     // MARK: Storage
 
     /// Marks the partition's directory as full if it ran out of space, and as failed after any other error.

@@ -82,9 +82,11 @@ final class ReplicaRebuilder {
         if let obstacle, obstacle != rebuild.obstacle { partition.report(obstacle) }
         guard obstacle == nil, mayStart else { return }
         attempts.append(partition.key)
-        partition.copyFromLeader { [unowned self, unowned partition] future in
+        guard let futureLog = partition.beginCopyFromLeader() else { return }
+        let driver = FutureReplica(filling: futureLog, of: partition) { [unowned self] future in
             continueLeaderSection(of: future, in: partition)
         }
+        driver.start()
     }
 
     /// To start, a rebuild needs free space of twice the log's size. A running rebuild is aborted if the free space
@@ -118,7 +120,7 @@ final class ReplicaRebuilder {
         switch step {
         case .compareWithLeader:
             compareWithLeader(partition) { [unowned self] result in
-                if partition.future === future { handleComparison(result, future, partition) }
+                if !future.isStopped { handleComparison(result, future, partition) }
             }
         case .read(let offset): read(from: offset, into: future, partition)
         case .waitForLog: future.scheduleStep(after: Self.pollInterval)
@@ -224,7 +226,7 @@ final class ReplicaRebuilder {
         }
         fetch(partition, from: offset, .replacement(copy)) { [unowned self, end, others] result in
             fallBack(after: result, to: others[...], partition, from: offset) { result in
-                guard partition.future === future else { return }
+                guard !future.isStopped else { return }
                 self.handleRecords(result, offset..<end, future, partition)
             }
         }
