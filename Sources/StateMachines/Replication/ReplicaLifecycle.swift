@@ -39,6 +39,8 @@ public struct ReplicaLifecycle: Sendable {
     /// The rebuild that this follower needs in the current leader epoch, or nil if it needs none. The rebuild has a
     /// running attempt exactly while `source` is `.leader`.
     public var rebuild: LogRebuild?
+    /// The number of finished moves whose last rename is not durable yet.
+    public var unsyncedMoveCount = 0
 
     public init() {}
 

@@ -44,6 +44,10 @@ extension PartitionLog {
     /// True if the log directory's entry in its parent has been synced and survives a power failure.
     var isDirectoryDurable: Bool { flushState.parentSynced == flushState.parentChanges }
 
+    /// Records that the log's directory has a new name that is not synced yet. No later append becomes durable before
+    /// that name does.
+    public func directoryWasRenamed() { flushState.parentChanges += 1 }
+
     /// Renames the log's directory with the `-delete` suffix, so that startup ignores it, and closes the log. The
     /// rename is durable once the parent directory is synced.
     ///

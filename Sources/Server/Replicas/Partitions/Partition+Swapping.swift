@@ -39,7 +39,7 @@ extension Partition {
                 moved.log.isOnDisk
             {
                 try FutureLogName.write(name, in: moved.log.directory, on: fileSystem)
-                try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
+                try Self.rename(moved.log.directory, to: path, syncs: true, on: fileSystem)
             }
             // The future log is now complete. Record this fact on disk by renaming the current log's directory to a
             // name that contains the future log's unique ID. After a crash, the broker looks for that name to determine
@@ -64,8 +64,8 @@ extension Partition {
         return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
     }
 
-    private static func renameDurably(
-        _ path: String, to target: String, on fileSystem: any FileSystem
+    private static func rename(
+        _ path: String, to target: String, syncs: Bool, on fileSystem: any FileSystem
     ) throws(LogError) {
         do throws(FileError) {
             try fileSystem.rename(path, to: target)
@@ -73,7 +73,7 @@ extension Partition {
             throw .file(error)
         }
         do throws(FileError) {
-            try fileSystem.syncDirectory(PathName.parent(of: target))
+            if syncs { try fileSystem.syncDirectory(PathName.parent(of: target)) }
         } catch {
             throw .file(error.asSyncFailure)
         }
@@ -129,20 +129,23 @@ extension Partition {
             moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
         let opened: PartitionLog
         do throws(LogError) {
-            opened = try openInPlace(moved)
+            opened = try openInPlace(moved, syncsRename: !isMove)
         } catch {
             rollBackSwap(from: path, instead: moved)
             throw error
         }
         old.closeWithoutSync()
-        if let path {
-            oldDirectory.markCheckpointsStale(name)
+        if path != nil { oldDirectory.markCheckpointsStale(name) }
+        let impact = impact(ofReplacingLogBy: opened)
+        let removeOldLog = { [self] in
+            guard let path else { return }
             if decision == .delete {
-                replicaManager.placement.remove(path, of: self, in: directory)
+                replicaManager.placement.remove(path, of: self, in: oldDirectory)
             } else {
-                setAsideReplacedLog(old, at: path, impact: impact(ofReplacingLogBy: opened))
+                setAsideReplacedLog(old, at: path, in: oldDirectory, impact: impact)
             }
         }
+        if isMove { syncMove(to: new, then: removeOldLog) } else { removeOldLog() }
         future = nil
         replicaManager.storage.removeReplica(oldDirectory)
         install(opened, in: new)
@@ -156,6 +159,23 @@ extension Partition {
                 "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
         } else {
             context.node.log.info("replicaRebuilt", ["partition": name])
+        }
+    }
+
+    /// Syncs the last rename of a move while the new log accepts appends. Until then, only the renamed old log proves
+    /// that the future log is complete. The old log therefore stays, and the metadata keeps the old directory.
+    private func syncMove(to target: LogDirectoryHandle, then removeOldLog: @escaping () -> Void) {
+        lifecycle.unsyncedMoveCount += 1
+        let synced = LoopBound(
+            { [self] (failure: FileError?) in
+                guard !context.isClosed else { return }
+                if let failure { return syncFailed(failure, in: target) }
+                lifecycle.unsyncedMoveCount -= 1
+                removeOldLog()
+                if !isOffline { replicaManager.placement.reportDirectory(of: self) }
+            }, on: context.loop)
+        target.flusher.sync([], paths: [.directory(target.path)], on: context.loop) {
+            synced.take()($0)
         }
     }
 
@@ -182,7 +202,10 @@ extension Partition {
     }
 
     /// Moves the old log into the set-aside store after a future log has replaced it.
-    private func setAsideReplacedLog(_ old: PartitionLog, at path: String, impact: SetAsideImpact) {
+    private func setAsideReplacedLog(
+        _ old: PartitionLog, at path: String, in directory: LogDirectoryHandle,
+        impact: SetAsideImpact
+    ) {
         var entry = SetAsideEntry(
             .logReset, of: name, topicID: key.topicID,
             offsets: old.logStartOffset..<old.logEndOffset, at: context.loop.wallTime,
@@ -203,21 +226,24 @@ extension Partition {
     }
 
     /// Renames the future log to the partition's directory name and reopens it there.
-    private func openInPlace(_ moved: FutureLog) throws(LogError) -> PartitionLog {
+    private func openInPlace(_ moved: FutureLog, syncsRename: Bool) throws(LogError) -> PartitionLog
+    {
         let (fileSystem, new) = (context.node.world.fileSystem, moved.directory)
         let target = new.path(of: name)
         if moved.log.isOnDisk {
-            try Self.renameDurably(completePath(of: moved), to: target, on: fileSystem)
+            try Self.rename(completePath(of: moved), to: target, syncs: syncsRename, on: fileSystem)
         }
+        // The last sync was a checkpoint at the log end offset, so the log needs no recovery.
         let end = log.logEndOffset
         let opened = try PartitionLog.open(
             name, topicID: key.topicID, in: target, configuration: settings.log,
             history: LogCheckpointState(
-                recoveryPoint: end, logStartOffset: log.earliestOffset,
+                wasCleanShutdown: true, recoveryPoint: end, logStartOffset: log.earliestOffset,
                 cleanedUpTo: log.cleanedUpTo),
             on: fileSystem, now: context.loop.wallTime)
         precondition(
             opened.logEndOffset == end, "a synced log must reopen with the same end offset")
+        if !syncsRename, moved.log.isOnDisk { opened.directoryWasRenamed() }
         return opened
     }
 

@@ -202,6 +202,10 @@ package final class ReplicaManager {
         for partition in partitionsInOrder + placement.duplicateLogs {
             if partition.directory.id == directory {
                 partition.goOffline()
+                // The controller moves the leadership only if it knows that the replica is in the failed directory.
+                if partition.lifecycle.unsyncedMoveCount > 0 {
+                    placement.reportDirectory(of: partition)
+                }
             } else if partition.future?.directory.id == directory {
                 partition.discardReplacement()
             }

@@ -52,6 +52,54 @@ struct BusyMoveTests {
         #expect(replica.partition.directory === replica.directories[1])
     }
 
+    /// All batches have one timestamp, for which log recovery would rebuild and sync the indexes.
+    @Test func `a swap blocks the event loop only to sync the source directory`() throws {
+        let replica = try VirtualReplica(3)
+        try write(to: replica, batches: 10, ofBytes: 10_000, every: .zero)
+        var synced: [String] = []
+        replica.disk.fault = { operation, path in
+            if operation.hasPrefix("sync"), replica.partition.lifecycle.isSwapping,
+                !replica.flushers.contains(where: \.isWorking)
+            {
+                synced.append(path)
+            }
+            return nil
+        }
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+        #expect(Set(synced) == ["/data"])
+    }
+
+    /// After a power loss, the startup needs the renamed old log to recognize the future log as complete.
+    @Test(arguments: [false, true])
+    func `a move keeps the old log and commits nothing until its last rename is durable`(
+        doesSyncFail: Bool
+    ) throws {
+        let replica = try VirtualReplica(3, ["log.segment.delete.delay.ms=0"])
+        let partition = replica.partition
+        // A full disk deletes an old log without waiting for the checkpoints.
+        replica.directories[0].markFull()
+        replica.flushers[1].latency = .seconds(1)
+        partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10)) { partition.directory === replica.directories[1] }
+        var syncCount = 0
+        replica.disk.fault = { operation, path in
+            guard operation == "syncDirectory", path == "/other" else { return nil }
+            syncCount += 1
+            return doesSyncFail ? .failed : nil
+        }
+        #expect(!partition.areAppendsBlocked)
+        try replica.append()
+        replica.loop.run(.milliseconds(500))
+        #expect(try replica.leftoverDirectories().count == 1 && partition.highWatermark == 3)
+        replica.loop.run(.seconds(10))
+        #expect(try replica.leftoverDirectories().count == (doesSyncFail ? 1 : 0))
+        #expect(partition.highWatermark == (doesSyncFail ? 3 : 4))
+        #expect(partition.isOffline == doesSyncFail)
+        #expect(doesSyncFail || syncCount == 2, "The flush of the new record syncs the rename too.")
+    }
+
     /// The partition receives 100 kB/s, and starts with a backlog of 3 MB.
     @Test(arguments: [(80_000, true), (150_000, false)])
     func `a move is reported only if its throttle is below the rate of writes`(

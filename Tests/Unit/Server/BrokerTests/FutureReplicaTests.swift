@@ -242,16 +242,13 @@ struct FutureReplicaTests {
     }
 
     /// The log must stay usable and exist in only one directory, because startup would reject duplicates.
-    @Test(arguments: ["rename", "syncDirectory"])
-    func `the log stays in its directory if renaming the future replica fails`(operation: String)
-        throws
-    {
+    @Test func `the log stays in its directory if renaming the future replica fails`() throws {
         let replica = try VirtualReplica(3)
-        replica.disk.fault = { tried, path in
+        replica.disk.fault = { operation, path in
             let isName = path == "/other" || path.hasPrefix("/other/orders-0.")
             let isLast =
                 replica.partition.lifecycle.isSwapping && !replica.disk.exists("/data/orders-0")
-            return tried == operation && isName && isLast ? .failed : nil
+            return operation == "rename" && isName && isLast ? .failed : nil
         }
         replica.partition.move(to: replica.directories[1])
         replica.loop.run(.seconds(10))
