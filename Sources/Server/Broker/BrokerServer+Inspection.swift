@@ -75,9 +75,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public let cleanedUpTo: Offset
     /// True if recovery has found that the log may lack acknowledged records.
     public internal(set) var isIncomplete = false
-    /// True if the log may lack tombstones or transaction markers, because the leader compacted records before this
-    /// replica had fetched them.
-    public internal(set) var needsRebuild = false
+    /// True if the replica is an outdated leader that serves reads.
+    public internal(set) var servesOutdatedLog = false
     /// The newest record batches of the partition log, which the log keeps in memory. Each element holds only whole
     /// batches.
     public var tail: [SharedBytes] = []
@@ -131,6 +130,7 @@ public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let cleanedUpTo: Offset
     fileprivate let flushesBeforeAck: Bool
     fileprivate let isCompacted: Bool
+    fileprivate let servesOutdatedLog: Bool
     fileprivate let directory: ObjectIdentifier
 }
 
@@ -240,6 +240,8 @@ extension BrokerServer {
 }
 
 extension Partition {
+    private var servesOutdatedLog: Bool { isOutdatedLeader && !isAwaitingHandOver }
+
     fileprivate var fingerprint: ReplicaFingerprint {
         // Read the `leader` property only once, because each read copies the leader's state. The cost matters, because
         // the simulator reads `fingerprint` after every event loop iteration.
@@ -253,7 +255,7 @@ extension Partition {
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
             earliestOffset: log.earliestOffset, cleanedUpTo: log.cleanedUpTo,
             flushesBeforeAck: settings.flushBeforeAck,
-            isCompacted: settings.cleaning != nil,
+            isCompacted: settings.cleaning != nil, servesOutdatedLog: servesOutdatedLog,
             directory: ObjectIdentifier(directory))
     }
 
@@ -268,7 +270,7 @@ extension Partition {
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
             cleanedUpTo: log.cleanedUpTo, earliestOffset: log.earliestOffset)
         status.isIncomplete = log.loss != nil
-        status.needsRebuild = log.needsRebuild
+        status.servesOutdatedLog = servesOutdatedLog
         (status.tail, status.acknowledgedEnd) = (log.tailPieces, acknowledgedEnd)
         status.durableEnd = log.durableOffset
         return status

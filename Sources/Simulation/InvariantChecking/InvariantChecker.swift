@@ -232,8 +232,7 @@ public final class InvariantChecker {
         return state?.hadUncleanElection == true
     }
 
-    /// Returns true if a replica with an outdated log has ever become the partition's leader. A log is outdated if
-    /// compaction removed tombstones or transaction markers before the replica could fetch them.
+    /// Returns true if an outdated leader of the partition has ever served reads.
     package func hadOutdatedLeader(in topicPartition: TopicPartition) -> Bool {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
         return state?.hadOutdatedLeader == true

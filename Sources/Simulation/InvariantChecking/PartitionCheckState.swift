@@ -74,9 +74,8 @@ final class PartitionCheckState {
     var deletedAtEpoch: PartitionEpoch?
     /// True if the controller has ever elected a leader that was neither in the ISR nor in the ELR.
     var hadUncleanElection = false
-    /// True if a replica with an outdated log has become the leader. A log is outdated if compaction removed tombstones
-    /// or transaction markers before the replica could fetch them. As in Apache Kafka, consumers of such a leader may
-    /// receive deleted keys and aborted records (decision 0350).
+    /// True if an outdated leader has served reads, because it had no successor. As in Apache Kafka, the consumers of
+    /// such a leader may receive deleted keys and aborted records (decision 0350).
     var hadOutdatedLeader = false
     /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.
     var onUncleanElection: ((UncleanElectionResult) -> Void)?

@@ -145,6 +145,7 @@ final class PartitionInvariants {
         guard !track.isDeleted else { return }
         // A follower may apply the configuration change before the leader does, and it then stops fsyncing.
         if !status.flushesBeforeAck { track.isVolatile = true }
+        if status.servesOutdatedLog { track.hadOutdatedLeader = true }
         if status.isIncomplete { checkLossIsExplained(on: incarnation.node, track) }
         trackLostEnd(status, on: incarnation.node, track)
         let observation = PartitionCheckState.ReplicaObservation(status)
@@ -165,7 +166,6 @@ final class PartitionInvariants {
         checkCheckpoints(status, incarnation, track, before)
         checkDeletionIsKept(status, on: incarnation.node, track)
         if status.isLeader {
-            if status.needsRebuild { track.hadOutdatedLeader = true }
             checkLeaderTenure(status, incarnation, track)
             checkDeletion(status, incarnation, track)
             checkISR(status, incarnation, track, committed)

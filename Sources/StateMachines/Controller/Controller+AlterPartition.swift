@@ -33,7 +33,7 @@ public struct ISRChangeResult: Sendable {
 
 extension Controller {
     /// Handles AlterPartition, with which a leader shrinks or expands ISRs or reports that it has recovered (KIP-497).
-    public func alterPartitions(
+    public mutating func alterPartitions(
         _ alterations: [ISRChangeRequest], by leader: BrokerID, epoch: BrokerEpoch
     ) throws(ControllerError) -> ControllerResult<[ISRChangeResult]> {
         _ = try validatedRegistration(leader, epoch)
@@ -48,7 +48,7 @@ extension Controller {
         return ControllerResult(draft.records, results)
     }
 
-    private func applyISRChange(
+    private mutating func applyISRChange(
         _ alteration: ISRChangeRequest, by leader: BrokerID, in draft: inout MetadataDraft
     ) -> Result<PartitionImage, ControllerError> {
         let key = alteration.key
@@ -63,7 +63,12 @@ extension Controller {
         }
         var change = draft.change(of: partition, key, in: topic.name)
         change.isr = alteration.isr.map(\.broker)
-        if !change.isr.contains(leader) { change.election = .successor }
+        if !change.isr.contains(leader) {
+            change.election = .successor
+            if leader == partition.preferredLeader {
+                active?.preferredElections.handedOver(key)
+            }
+        }
         change.recoveryState = LeaderRecoveryState(rawValue: alteration.recoveryState) ?? .recovered
         draft.append(change)
         guard let after = draft.image.partition(key) else {

@@ -115,9 +115,15 @@ extension Controller {
     {
         var draft = draft
         let before = draft.image
+        active?.preferredElections.beginRound { key in
+            before.partition(key).map { $0.leader == $0.preferredLeader } ?? true
+        }
+        let backoff = active?.preferredElections
         before.forEachPartition { topic, key, partition in
             guard draft.records.count < ControllerSettings.electionsMax else { return }
-            guard let preferred = partition.preferredLeader else { return }
+            guard let preferred = partition.preferredLeader, backoff?.isDelayed(key) != true else {
+                return
+            }
             guard partition.leader != preferred, partition.isr.contains(preferred) else { return }
             guard draft.isAcceptable(preferred, for: partition) else { return }
             var change = draft.change(of: partition, key, in: topic.name)

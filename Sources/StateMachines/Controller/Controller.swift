@@ -48,6 +48,7 @@ public struct Controller: Sendable {
         var timers: ControllerTimers
         var balancer: BalancerSession
         var logComparisons = LogComparisonManager()
+        var preferredElections = PreferredElectionBackoff()
         var rejectedProcesses = RejectedProcessTracker()
         /// The offset of the last appended record that is not committed yet, or nil if all records are committed.
         var lastPending: Offset?

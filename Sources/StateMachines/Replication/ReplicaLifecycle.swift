@@ -1,3 +1,5 @@
+public import Model
+
 /// The state machine of a running replica's log (decision 0507). The state machine decides when a truncation, a move
 /// between log directories or a rebuild may start. It also decides whether the log accepts appends during these
 /// operations, and it holds all state of a rebuild.
@@ -39,6 +41,8 @@ public struct ReplicaLifecycle: Sendable {
     /// The rebuild that this follower needs in the current leader epoch, or nil if it needs none. The rebuild has a
     /// running attempt exactly while `source` is `.leader`.
     public var rebuild: LogRebuild?
+    /// The time until which an outdated leader rejects reads, because it expects to hand its leadership over.
+    public var handOverDeadline: Instant?
     /// The number of finished moves whose last rename is not durable yet.
     public var unsyncedMoveCount = 0
 

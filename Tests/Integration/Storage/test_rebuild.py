@@ -1,7 +1,9 @@
 """Tests the rebuild of a follower that has missed a compaction. The follower keeps its log until the copy is complete."""
 
+import json
 import os
 import shutil
+import tempfile
 import unittest
 
 from confluent_kafka import Producer
@@ -52,15 +54,34 @@ class Rebuild(unittest.TestCase):
 
         self.cluster.format()
         topic.leader.start()
-        topic.wait_for(leader=2, isr={1, 2})
+        # The outdated leader hands over as soon as another replica is in the ISR.
+        topic.wait_for(leader=1, isr={1, 2})
         topic.throttle_copies(False)
-        topic.tool("leader-election", "--election-type", "preferred", "--topic", topic.name, "--partition", "0")
         topic.wait_for_event("replicaRebuilt")
         # After an unclean election, the leader may lack records of the replaced log.
         topic.wait_for_event("recordsSetAside partition=table-0 reason=log-reset impact=possibly-committed")
         topic.write({b"later": b"value"})
         topic.elect_follower()
         self.assertLessEqual({*KEYS, b"missed", b"later"}, topic.keys())
+
+    def test_a_replica_that_is_elected_before_its_swap_hands_over_and_returns_no_deleted_key(self):
+        topic = self.begin_slow_rebuild()
+        topic.wait_for(leader=1, isr={1, 2})
+        with tempfile.NamedTemporaryFile("w") as plan:
+            json.dump({"version": 1, "partitions": [{"topic": topic.name, "partition": 0, "replicas": [2, 1]}]}, plan)
+            plan.flush()
+            topic.tool("reassign-partitions", "--execute", "--reassignment-json-file", plan.name)
+        election = "leader-election", "--election-type", "preferred", "--topic", topic.name, "--partition", "0"
+        for count in (1, 2):
+            topic.tool(*election)
+            self.assertEqual(topic.keys(), {*KEYS, b"missed"})
+            topic.wait_for_event("leadershipTransferProposed", count)
+            topic.wait_for(leader=1, isr={1, 2})
+        topic.throttle_copies(False)
+        topic.wait_for_event("replicaRebuilt")
+        topic.tool(*election)
+        topic.wait_for(leader=2, isr={1, 2})
+        self.assertEqual(topic.keys(), {*KEYS, b"missed"})
 
     def doctor(self):
         return run("doctor", "--bootstrap-server", f"127.0.0.1:{self.cluster.port(3)}", check=False).stdout

@@ -9,7 +9,8 @@ internal import ServerCore
 internal import Telemetry
 
 /// The monitor of the damaged ranges of one shard's logs (docs/design/storage.md). It detects failed repairs,
-/// reports the ranges, and makes a damaged leader hand its leadership over. A follower rebuilds its log by itself.
+/// reports the ranges, and makes a damaged or outdated leader hand its leadership over. A follower rebuilds its log by
+/// itself.
 ///
 /// The monitor checks a damaged log every second, which covers every way in which a range can end: a rebuild, a
 /// truncation, retention and the removal of the replica. Confined to the shard's event loop.
@@ -49,11 +50,12 @@ final class DamageMonitor {
         context = replicaManager.context
     }
 
-    /// Checks the partition's log now, and then periodically until the log has no damaged range.
+    /// Checks the partition's log now, and then periodically until the log has no damaged range and the replica is no
+    /// outdated leader.
     func watch(_ key: PartitionKey) {
-        guard let log = replicaManager.partitions[key]?.log, log.repairState != .unneeded else {
-            return
-        }
+        guard let partition = replicaManager.partitions[key],
+            partition.log.repairState != .unneeded || partition.isOutdatedLeader
+        else { return }
         if watches[key] == nil { watches[key] = Watch() }
         scheduleCheck(of: key, after: .zero)
     }
@@ -87,7 +89,7 @@ final class DamageMonitor {
         guard !context.isClosed, let watch = watches[key] else { return }
         let partition = replicaManager.partitions[key]
         let damaged = partition?.log.health.damagedRanges ?? []
-        if let partition, !damaged.isEmpty {
+        if let partition, !damaged.isEmpty || partition.isOutdatedLeader {
             updateRepairState(of: partition, damaged, watch)
             scheduleCheck(of: key, after: Self.checkInterval)
         } else {
@@ -101,7 +103,10 @@ final class DamageMonitor {
         context.node.setAside.setUnrepaired(missing.map(\.offsets), of: key, named: partition?.name)
         context.node.setAside.setCorrupt(corrupt.map(\.offsets), of: key, named: partition?.name)
         metrics.setCorruptSegments(watches.values.reduce(0) { $0 + $1.paths.count })
-        if let partition, partition.leader != nil, !damaged.isEmpty { handOver(partition, watch) }
+        guard let partition, partition.leader != nil else { return }
+        if !damaged.isEmpty || partition.rebuildCause == .missedCompaction {
+            handOver(partition, watch)
+        }
     }
 
     private func updateRepairState(
@@ -116,6 +121,7 @@ final class DamageMonitor {
             watch.leaderEpoch = partition.assigned.leaderEpoch
             watch.epochStart = context.loop.now
         }
+        guard !damaged.isEmpty else { return partition.setRepairState(.unneeded) }
         guard let cause = failure(of: partition, watch) else { return }
         partition.setRepairState(.failed)
         for range in damaged where !watch.unrepaired.contains(range) {
@@ -143,7 +149,7 @@ final class DamageMonitor {
 
     /// Starts a leadership transfer after each change of the ISR, and otherwise with an exponential backoff. Each
     /// handover delays the next one, so that replicas which cannot rebuild their logs do not keep exchanging their
-    /// roles.
+    /// roles. An outdated leader needs no such delay, because its successor needs no rebuild.
     private func handOver(_ partition: Partition, _ watch: Watch) {
         let now = context.loop.now
         func backoff(_ count: Int) -> Duration {
@@ -151,7 +157,8 @@ final class DamageMonitor {
         }
         if watch.partitionEpoch != partition.assigned.partitionEpoch {
             (watch.partitionEpoch, watch.transferCount) = (partition.assigned.partitionEpoch, 0)
-            watch.nextTransfer = watch.handOverCount == 0 ? now : now + backoff(watch.handOverCount)
+            let isDelayed = watch.handOverCount > 0 && !watch.ranges.isEmpty
+            watch.nextTransfer = isDelayed ? now + backoff(watch.handOverCount) : now
         }
         guard now >= watch.nextTransfer, watch.transfer?.isDone != false else { return }
         watch.nextTransfer = now + backoff(watch.transferCount)

@@ -9,14 +9,16 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// One attempt to move the leadership away from a leader whose log has damaged ranges. The leader looks for an ISR
-/// member that can read one of these ranges, and proposes it as successor. The former leader then rebuilds its log.
+/// One attempt to move the leadership away from a leader that needs a rebuild. A damaged leader looks for an ISR member
+/// that can read one of its damaged ranges, and an outdated leader for a member that needs no rebuild. The leader
+/// proposes that member as successor, and then rebuilds its log as a follower.
 ///
 /// The leader stays if it finds no such member, or if the controller rejects the change, as Kafka's controllers do.
 /// Confined to the partition's event loop.
 final class LeadershipTransfer {
     /// The maximum number of damaged ranges that the leader fetches from each replica.
     private static let rangesMax = 4
+    private static let retryBackoff = Duration.milliseconds(20)
 
     private let partition: Partition
     private let reader: ReplicaReader
@@ -24,6 +26,7 @@ final class LeadershipTransfer {
     private var candidates: [(replica: BrokerID, offset: Offset)] = []
     /// The end of the missing records at the log start offset, for each replica that has reported such records.
     private var missingEnds: [BrokerID: Offset] = [:]
+    private let isDamaged: Bool
     private let proposed: () -> Void
     private(set) var isDone = false
 
@@ -35,6 +38,11 @@ final class LeadershipTransfer {
         let (state, start) = (partition.assigned, partition.log.logStartOffset)
         let offsets = partition.log.health.damagedRanges.prefix(Self.rangesMax)
             .map { max($0.offsets.lowerBound, start) }
+        isDamaged = !offsets.isEmpty
+        guard isDamaged else {
+            candidates = partition.possibleSuccessors.map { ($0, partition.highWatermark) }
+            return
+        }
         for replica in state.replicas where replica != partition.context.nodeID {
             if state.inSyncReplicas.contains(replica) {
                 candidates += offsets.reversed().map { (replica, $0) }
@@ -47,20 +55,43 @@ final class LeadershipTransfer {
 
     func tryNextCandidate() {
         guard partition.leader != nil, let (replica, offset) = candidates.popLast() else {
+            partition.handOverFailed()
             return requestSettingAside(
                 from: partition.skipMissingLogStart(missingEnds: missingEnds))
         }
+        guard isDamaged else { return proposeUnlessOutdated(replica, at: offset) }
         reader.read(from: offset, at: replica) { [weak self] result in
             guard let self, !isDone else { return }
             switch result {
             case .success(let bytes):
-                if Self.isIntact(bytes), propose(replica, at: offset) { return end() }
+                if Self.isIntact(bytes),
+                    propose(replica, because: "damage at offset \(offset.rawValue)")
+                {
+                    return end()
+                }
             case .failure(let failure):
                 if offset == partition.log.logStartOffset {
                     missingEnds[replica] = failure.missingEnd
                 }
             }
             tryNextCandidate()
+        }
+    }
+
+    /// Proposes `replica` if its response shows that it needs no rebuild. Right after an election, the replica may not
+    /// know the new leader yet, or another ISR change may be in flight. The method retries for as long as reads wait.
+    private func proposeUnlessOutdated(_ replica: BrokerID, at offset: Offset) {
+        reader.fetch(from: offset, at: replica) { [weak self] result in
+            guard let self, !isDone else { return }
+            if case .success(let response) = result {
+                guard response.tombstoneRemovalEnd != nil else { return tryNextCandidate() }
+                if propose(replica, because: "missed compaction") { return end() }
+            }
+            if partition.isAwaitingHandOver { candidates.insert((replica, offset), at: 0) }
+            let loop = partition.context.loop
+            loop.scheduleTimer(at: loop.now + Self.retryBackoff) { [weak self] in
+                if self?.isDone == false { self?.tryNextCandidate() }
+            }
         }
     }
 
@@ -91,14 +122,11 @@ final class LeadershipTransfer {
         }
     }
 
-    private func propose(_ successor: BrokerID, at offset: Offset) -> Bool {
+    private func propose(_ successor: BrokerID, because cause: String) -> Bool {
         guard let change = partition.leader?.handOver(to: successor) else { return false }
         partition.context.node.log.info(
             "leadershipTransferProposed",
-            [
-                "partition": partition.name, "to": successor.rawValue,
-                "corruptOffset": offset.rawValue,
-            ])
+            ["partition": partition.name, "to": successor.rawValue, "cause": cause])
         partition.replicaManager.propose(change, for: partition)
         proposed()
         return true

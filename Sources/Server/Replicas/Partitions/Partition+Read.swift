@@ -122,6 +122,7 @@ extension Partition {
         let rejection = validateEpochAndRole(
             currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
         if let rejection { return rejection }
+        if isAwaitingHandOver, !isInSync(reader) { return .failure(.notLeaderOrFollower) }
         if isFirstRead, reader.isFollower, target.logStartOffset > log.earliestOffset {
             handleHigherLogStart(target.logStartOffset)
         }
@@ -183,6 +184,14 @@ extension Partition {
                 hasWaited: !isFirstRead, into: result)
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
+        }
+    }
+
+    private func isInSync(_ reader: FetchClient) -> Bool {
+        if case .follower(let id, _) = reader {
+            assigned.inSyncReplicas.contains(id)
+        } else {
+            false
         }
     }
 
@@ -252,7 +261,8 @@ extension Partition {
         result.readableEnd = readableEnd(for: reader)
         result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
         if reader.isFollower || target.logCopy != nil, settings.cleaning != nil {
-            result.tombstoneRemoval = removalEndForFollowers.map(TombstoneRemovalField.init(end:))
+            let end = leader != nil ? removalEndForFollowers : removalEndForLeader
+            result.tombstoneRemoval = end.map(TombstoneRemovalField.init(end:))
         }
         return result
     }

@@ -1,8 +1,9 @@
 internal import Bytes
 internal import LogDirectories
-internal import LogIntegrity
+package import LogIntegrity
 internal import LogStorage
-internal import Model
+internal import Metadata
+package import Model
 internal import Ports
 internal import Records
 internal import Replication
@@ -130,7 +131,7 @@ extension Partition {
     }
 
     /// The reason why this replica must rebuild its log, or nil if there is no such reason.
-    var rebuildCause: ReplicaHealth.RebuildCause? {
+    package var rebuildCause: ReplicaHealth.RebuildCause? {
         guard assigned.replicas.count > 1 else { return nil }
         return log.health.rebuildCause(isCompacted: settings.cleaning != nil)
     }
@@ -139,10 +140,40 @@ extension Partition {
     /// no rebuild, or if nothing blocks the rebuild.
     package var rebuildObstacle: String? {
         let obstacle =
-            leader != nil && log.needsRebuild
+            isOutdatedLeader
             ? "the replica is the leader" : lifecycle.rebuild?.obstacle?.description
         return obstacle != nil && !isOffline && rebuildCause != nil ? obstacle : nil
     }
+
+    // MARK: An outdated leader
+
+    /// The maximum time for which a newly elected outdated leader rejects reads.
+    private static let handOverWaitMax = Duration.seconds(2)
+
+    /// True for an *outdated leader*: a replica that has missed a compaction, and was elected before its rebuild ended.
+    package var isOutdatedLeader: Bool { log.needsRebuild && leader != nil }
+
+    /// The ISR members to which an outdated leader may hand over. A Kafka replica cannot tell whether it is outdated.
+    package var possibleSuccessors: [BrokerID] {
+        assigned.inSyncReplicas.filter {
+            $0 != context.nodeID && context.image.broker($0)?.isMartlet != false
+        }
+    }
+
+    /// True while an outdated leader serves only the followers in its ISR, which already have the compacted range.
+    package var isAwaitingHandOver: Bool {
+        lifecycle.handOverDeadline.map { context.loop.now < $0 && leader != nil } ?? false
+    }
+
+    /// Makes a new leader reject reads if it has missed a compaction and another replica may take over.
+    func awaitHandOverIfOutdated() {
+        let awaits = isOutdatedLeader && rebuildCause == .missedCompaction
+        lifecycle.handOverDeadline =
+            awaits && !possibleSuccessors.isEmpty ? context.loop.now + Self.handOverWaitMax : nil
+    }
+
+    /// Lets an outdated leader serve reads as a Kafka leader would, because it has found no successor.
+    package func handOverFailed() { lifecycle.handOverDeadline = nil }
 
     // MARK: The leader
 
@@ -154,6 +185,10 @@ extension Partition {
     /// The tombstone removal end that followers receive, or nil for a mirrored log. Each offset gap from the source
     /// raises the value of a mirrored log, and a follower syncs its manifest for each new value that it receives.
     var removalEndForFollowers: Offset? { isMirrored ? nil : log.tombstoneRemovalEnd }
+
+    /// The tombstone removal end that a fetch by the leader receives. The value is nil if this follower needs a rebuild,
+    /// so an outdated leader hands over only to a follower that returns the value.
+    var removalEndForLeader: Offset? { lifecycle.rebuild == nil ? log.tombstoneRemovalEnd : nil }
 
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
 

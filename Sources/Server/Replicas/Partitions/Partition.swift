@@ -219,6 +219,7 @@ package final class Partition {
                 id: context.nodeID, state: state, logEnd: log.logEndOffset,
                 durableEnd: min(acknowledgeableEnd, committableEnd),
                 highWatermark: known, minInSync: settings.minInSync, now: context.loop.now))
+        awaitHandOverIfOutdated()
         replicaManager.partitionListener?.leadershipBegan(self, state.leaderEpoch)
         fetchWatches.fireAll()
         syncIfNeeded()

@@ -52,7 +52,7 @@ package final class ReplicaReader {
         let divergence: OffsetAndEpoch?
         /// The entries of the `EpochStartsField`, which the leader returns for the purpose `.replacement`.
         let epochStarts: [LeaderEpochCache.Entry]
-        let tombstoneRemovalEnd: Offset?
+        package let tombstoneRemovalEnd: Offset?
     }
 
     /// The purpose of a fetch, which determines the optional fields of the request.

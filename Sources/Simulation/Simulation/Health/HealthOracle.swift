@@ -204,9 +204,6 @@ final class HealthOracle {
                 if finding.isOf(.voterReplaced) { return !hasReplacedVoter }
                 if finding.isOf(.quorumSize) { return voters.count != 2 }
                 if finding.isOf(.clockSkew) { return !hasSkewedClock }
-                if finding.isOf(.outdatedReplica) {
-                    return !finding.partitions.allSatisfy(cluster.checker.hadOutdatedLeader)
-                }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
                 return !partitionsWithIntactJournal(in: finding).allSatisfy {
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)

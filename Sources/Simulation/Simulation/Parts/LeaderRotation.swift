@@ -63,9 +63,8 @@ struct LeaderRotation {
             guard hasReachedEnd else { return false }
             // Save the records that the consumer has read, for a later comparison between the leaders.
             //
-            // Do not save more records of a partition once it has had an outdated leader. A leader is outdated if
-            // compaction removed tombstones or transaction markers before that replica could fetch them. As in Apache
-            // Kafka, such a leader may return deleted keys and aborted records (decision 0350).
+            // Do not save more records of a partition once an outdated leader has served reads. As in Apache Kafka,
+            // such a leader may return deleted keys and aborted records (decision 0350).
             for partition in workload.partitions
             where !cluster.checker.hadOutdatedLeader(in: partition) {
                 views[partition, default: []].append(

@@ -73,6 +73,47 @@ struct FutureReplicaTests {
         #expect(partition.mayFetch, "The follower joins the ISR at once.")
     }
 
+    private func read(_ partition: Partition, for reader: FetchClient) -> FetchPartitionResult {
+        let target = FetchPartitionParams(
+            key: FetchKey(topic: .name("orders"), partition: 0), fetchOffset: 0, maxBytes: 1000,
+            currentLeaderEpoch: .none, lastFetchedEpoch: .none)
+        return partition.read(
+            target, for: reader, limit: 1000, allowsOversizedBatch: true, isFirstRead: true)
+    }
+
+    /// No other broker responds in this fixture, so the leader finds no successor.
+    @Test(arguments: [[1], [1, 2]] as [[BrokerID]])
+    func `an outdated leader rejects reads for two seconds unless it is alone in the ISR`(
+        isr: [BrokerID]
+    ) throws {
+        let replica = try VirtualReplica(3, compacted)
+        let partition = replica.partition
+        try partition.log.setNeedsRebuild(true)
+        partition.apply(
+            ReplicaAssignmentState(
+                leader: 1, leaderEpoch: 1, partitionEpoch: PartitionEpoch(1), replicas: [1, 2, 3],
+                inSyncReplicas: isr))
+        let consumer = FetchClient.consumer(readCommitted: false, at: nil)
+        let expected: ErrorCode = isr.count == 1 ? .none : .notLeaderOrFollower
+        #expect(read(partition, for: consumer).error == expected)
+        #expect(read(partition, for: .follower(3, .none)).error == expected)
+        #expect(read(partition, for: .follower(2, .none)).error == ErrorCode.none)
+        replica.loop.run(.milliseconds(2_100))
+        #expect(read(partition, for: consumer).error == ErrorCode.none)
+    }
+
+    /// Two outdated replicas would otherwise keep exchanging the leadership.
+    @Test(arguments: [false, true])
+    func `a follower qualifies as the successor of an outdated leader only if it needs no rebuild`(
+        needsRebuild: Bool
+    ) throws {
+        let replica = try VirtualReplica(3, compacted)
+        try replica.partition.log.setNeedsRebuild(needsRebuild)
+        replica.lead(by: 2, in: 1)
+        let result = read(replica.partition, for: .follower(2, .none))
+        #expect(result.error == ErrorCode.none && (result.tombstoneRemoval == nil) == needsRebuild)
+    }
+
     @Test func `a mirrored log passes no tombstone removal end to its followers`() throws {
         let partition = try VirtualReplica(3, compacted).partition
         #expect(partition.removalEndForFollowers == 0)

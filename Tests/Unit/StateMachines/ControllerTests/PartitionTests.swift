@@ -183,6 +183,25 @@ struct ElectionTests {
         #expect(cluster.partition("t")?.leader == 1)
     }
 
+    @Test func `each further handover doubles the wait for the automatic preferred election`()
+        throws
+    {
+        var cluster = ControllerFixture()
+        try cluster.start([1, 2])
+        try cluster.create("t", [[1, 2]])
+        func roundsAfterHandOver() throws -> Int? {
+            try cluster.alter("t", isr: [2])
+            try cluster.alter("t", isr: [2, 1])
+            return try (1...5).first { _ in
+                try !cluster.advanceTime(.seconds(300), alive: [1, 2]).isEmpty
+            }
+        }
+        #expect(try (0..<3).map { _ in try roundsAfterHandOver() } == [1, 2, 4])
+        // A round that finds the preferred replica leading ends the backoff.
+        _ = try cluster.advanceTime(.seconds(300), alive: [1, 2])
+        #expect(try roundsAfterHandOver() == 1)
+    }
+
     @Test func `an unclean election happens only if enabled, and immediately after it is enabled`()
         throws
     {
