@@ -7,6 +7,8 @@ with the other modules of that base build, and runs seeds from 1 upward until a 
 invariant violation or a crash. Mutants run with the clusters, workload and faults of `make simulate`. Finally, the
 unmodified tree runs all the seeds that were needed, and must pass.
 
+With `--swarm`, the script ignores the header `Seeds`, and runs every mutant with the swarm seeds of the release check.
+
 MUTANT is a substring of a mutant's name. By default, all mutants run. Results are cached in .build/mutants/found.json,
 keyed by the sources and the mutant, so the next run resumes a run that was interrupted or reached its `--minutes` limit.
 The exit code is 1 if a mutant survives or is not finished, if a mutant does not match the sources or does not build, if
@@ -34,6 +36,7 @@ sys.path.append(str(Path(__file__).resolve().parent.parent / "Runner"))
 
 import build_plan
 import mutant_files
+import release_check
 from build_plan import value_of, without_inputs_and_outputs
 
 HERE = Path(__file__).resolve().parent
@@ -47,6 +50,8 @@ FOUND = WORK / "found.json"
 CATALOG = HERE / "catalog.md"
 # The interval at which a mutant's progress is printed and saved.
 REPORT_SECONDS = 20
+# The simulator's memory grows with each seed, so a longer range is split into several processes.
+SEEDS_PER_PROCESS = 200
 # Line tables are enough for the backtraces that `trap` reads.
 BASE_FLAGS = ["-c", "release", "--static-swift-stdlib", "-Xswiftc", "-use-ld=lld", "-Xswiftc", "-gline-tables-only"]
 # Optimizing a mutated module takes longer than it saves in the seeds. `assert` stays disabled, as in the base build.
@@ -73,6 +78,7 @@ class Mutant:
         self.headers = {}
         # The simulator's options that select another kind of seed than the default mix.
         self.kind = []
+        self.first_seed = 1
         # The text of each source file that the mutant changes, by its path in the repository.
         self.mutated_texts = {}
         self.seed = None
@@ -91,6 +97,10 @@ class Mutant:
             self.mutated_texts = sources.mutate(definition.edits)
         except mutant_files.InvalidMutant as error:
             self.failure = str(error)
+
+    def use_swarm_seeds(self):
+        """Replaces the mutant's own kind of seed by the swarm seeds of the release check."""
+        self.kind, self.first_seed = [], release_check.FIRST_SEED
 
     def is_done(self, last):
         return self.seed is not None or self.passed >= last
@@ -234,12 +244,12 @@ class ResultCache:
 
     def key(self, mutant):
         content = mutant.file.read_bytes() if mutant.file else " ".join(mutant.kind).encode()
-        return hashlib.sha256(self.sources.encode() + content).hexdigest()
+        return hashlib.sha256(f"{self.sources} {mutant.first_seed} ".encode() + content).hexdigest()
 
     def restore(self, mutant):
         note = self.known.get(self.key(mutant), {})
         mutant.seed, mutant.rule = note.get("seed"), note.get("rule", "")
-        mutant.passed, mutant.seconds = note.get("passed", 0), note.get("seconds", 0.0)
+        mutant.passed, mutant.seconds = note.get("passed", mutant.first_seed - 1), note.get("seconds", 0.0)
 
     def keep(self, mutant):
         with self.lock:
@@ -274,7 +284,16 @@ class Clock:
 
 
 def run_seeds(mutant, last, prefix, notes, clock):
-    """Runs seeds in one process until one fails, starting after the last seed that is known to pass."""
+    """Runs seeds until one fails, starting after the last seed that is known to pass."""
+    while not mutant.is_done(last):
+        end = min(last, mutant.passed + SEEDS_PER_PROCESS)
+        run_process(mutant, end, prefix, notes, clock)
+        if not mutant.is_done(end):
+            raise Failure(f"the simulator has ended without a result for seed {mutant.passed + 1}")
+
+
+def run_process(mutant, last, prefix, notes, clock):
+    """Runs the seeds up to `last` in one process, until one fails."""
     began = reported_at = time.monotonic()
     environment = dict(os.environ, SWIFT_BACKTRACE="enable=yes,color=no,interactive=no,limit=16,threads=crashed")
     command = [*prefix, str(mutant.binary), "--until-failure", *mutant.kind, f"{mutant.passed + 1}-{last}"]
@@ -343,11 +362,11 @@ def print_result(mutant, last):
     elif mutant.seed is not None:
         log(f"{mutant.name}: seed {mutant.seed}, {mutant.seconds:.0f} s: {mutant.rule}")
     elif mutant.passed < last:
-        log(f"{mutant.name}: not done, {mutant.passed} of {last} seeds passed")
+        log(f"{mutant.name}: not done, the seeds up to {mutant.passed} of {last} passed")
     elif mutant.file:
         log(f"{mutant.name}: SURVIVES ({mutant.seconds:.0f} s)")
     else:
-        log(f"{mutant.name}: passes 1-{last} ({mutant.seconds:.0f} s)")
+        log(f"{mutant.name}: passes {mutant.first_seed}-{last} ({mutant.seconds:.0f} s)")
 
 
 def run_all(mutants, last, order, builder, notes, clock):
@@ -403,7 +422,7 @@ def check_tree_with(mutants, last, builder, notes, clock):
     """Checks the unchanged tree with the seeds of mutants that all use the same kind of seed."""
     needed = max(mutant.seed or last for mutant in mutants)
     tree = Mutant()
-    tree.kind = mutants[0].kind
+    tree.kind, tree.first_seed = mutants[0].kind, mutants[0].first_seed
     tree.name = " ".join([tree.name, *tree.kind])
     notes.restore(tree)
     try:
@@ -421,7 +440,7 @@ def check_tree_with(mutants, last, builder, notes, clock):
 def table(mutants):
     lines = ["| Mutant | First seed | Seconds | Caught by |", "|---|---|---|---|"]
     for mutant in mutants:
-        seed = f"none of {mutant.passed}" if mutant.seed is None else str(mutant.seed)
+        seed = f"none of {mutant.passed - mutant.first_seed + 1}" if mutant.seed is None else str(mutant.seed)
         caught = mutant.failure.splitlines()[0] if mutant.failure else mutant.rule.replace("|", "/")
         lines.append(f"| {mutant.name} | {seed} | {mutant.seconds:.0f} | {caught} |")
     return "\n".join(lines)
@@ -488,7 +507,8 @@ def print_diffs(mutants):
 def options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("mutants", nargs="*", metavar="MUTANT")
-    parser.add_argument("--seeds", type=int, default=1000, help="the last seed to run (default: 1000)")
+    parser.add_argument("--seeds", type=int, default=1000, help="the number of seeds for each mutant (default: 1000)")
+    parser.add_argument("--swarm", action="store_true", help="use the release check's swarm seeds for all mutants")
     parser.add_argument("--minutes", type=float, help="stop after this time; the next run resumes from there")
     parser.add_argument("--again", action="store_true", help="ignore cached results")
     parser.add_argument("--jobs", type=int, choices=(1, 2), default=2, help="1: do not build while seeds are running")
@@ -528,15 +548,18 @@ def main():
     builder = Builder(shlex.split(order.prefix), all_mutants)
     notes = ResultCache(order.again)
     for mutant in mutants:
+        if order.swarm:
+            mutant.use_swarm_seeds()
         notes.restore(mutant)
-    missing = [mutant for mutant in mutants if not mutant.is_done(order.seeds)]
+    last = (release_check.FIRST_SEED if order.swarm else 1) + order.seeds - 1
+    missing = [mutant for mutant in mutants if not mutant.is_done(last)]
     if len(missing) < len(mutants):
         log(f"{len(mutants) - len(missing)} of {len(mutants)} results are cached from earlier runs")
     clock = Clock(order.minutes, len(missing))
-    run_all(missing, order.seeds, order, builder, notes, clock)
+    run_all(missing, last, order, builder, notes, clock)
     is_good = all(mutant.seed is not None for mutant in mutants)
     if not order.without_tree and not clock.is_over:
-        is_good = check_tree(mutants, order.seeds, builder, notes, clock) and is_good
+        is_good = check_tree(mutants, last, builder, notes, clock) and is_good
     log("")
     log(table(mutants))
     log("")

@@ -15,6 +15,7 @@ sys.path.append(os.path.join(ROOT, "Tests", "Mutants"))
 
 import mutant_files
 import mutants
+import release_check
 import swift_tokens
 
 HEADERS = "Breaks: The limit is ignored.\nRule: A queue has a limit.\nCaught by: A trap.\n\n"
@@ -147,6 +148,40 @@ class Check(unittest.TestCase):
     def test_the_check_fails_for_a_mutant_in_another_format(self):
         (self.root / "2-never.patch").write_text(HEADERS)
         self.assert_fails("2-never.patch would never run")
+
+
+class SwarmSeeds(unittest.TestCase):
+    """A script stands in for the simulator. It records its arguments, and fails at the 250th swarm seed."""
+
+    SIMULATOR = f"""#!{sys.executable}
+import sys
+print(*sys.argv[1:], file=open(sys.argv[0] + ".calls", "a"))
+first, last = map(int, sys.argv[-1].split("-"))
+for seed in range(first, last + 1):
+    if seed == {release_check.FIRST_SEED + 249}:
+        sys.exit(print(f"seed {{seed}}: FAILED\\nlogsMatch") or 1)
+    print(f"seed {{seed}}: ok")
+"""
+
+    def test_a_mutant_runs_the_seeds_of_the_release_check_without_its_own_kind_of_seed(self):
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(unittest.mock.patch.multiple(mutants, WORK=root, TREE=root, FOUND=root / "found.json"))
+        (root / "1-no-limit.mutant").write_text("Seeds: --slow\n" + HEADERS + "- count < limit\n+ true\n")
+        mutant, notes = mutants.Mutant(root / "1-no-limit.mutant"), mutants.ResultCache(is_fresh=True)
+        mutant.load(mutant_files.Sources({"Queue.swift": "guard count < limit else { return }"}))
+        # A result for the mutant's own kind of seed must not count.
+        mutant.seed = 7
+        notes.keep(mutant)
+        mutant.binary = root / "simulate"
+        mutant.binary.write_text(self.SIMULATOR)
+        mutant.binary.chmod(0o755)
+        mutant.use_swarm_seeds()
+        notes.restore(mutant)
+        first = release_check.FIRST_SEED
+        mutants.run_seeds(mutant, first + 999, [], notes, mutants.Clock(None, 1))
+        self.assertEqual((mutant.seed, mutant.rule), (first + 249, "logsMatch"))
+        calls = [f"--until-failure {start}-{start + 199}" for start in (first, first + 200)]
+        self.assertEqual((root / "simulate.calls").read_text().splitlines(), calls)
 
 
 class Repository(unittest.TestCase):
