@@ -178,8 +178,10 @@ final class GapChecker {
             self.advance(next, with: replica, check, completion)
         }
         let bound = LoopBound(resume, on: context.loop)
-        check.reader.read(from: offset, at: replica) { result in
-            guard case .success(let records) = result else { return completion(.unknown) }
+        check.reader.fetch(from: offset, at: replica) { result in
+            guard case .success(let records) = result.map(\.records), !records.isEmpty else {
+                return completion(.unknown)
+            }
             check.partition.directory.background.perform {
                 var next = comparison
                 let processed = next.process(records) ? next : nil

@@ -60,13 +60,12 @@ final class LeadershipTransfer {
                 from: partition.skipMissingLogStart(missingEnds: missingEnds))
         }
         guard isDamaged else { return proposeUnlessOutdated(replica, at: offset) }
-        reader.read(from: offset, at: replica) { [weak self] result in
+        reader.fetch(from: offset, at: replica) { [weak self] result in
             guard let self, !isDone else { return }
             switch result {
-            case .success(let bytes):
-                if Self.isIntact(bytes),
-                    propose(replica, because: "damage at offset \(offset.rawValue)")
-                {
+            case .success(let response):
+                let cause = "damage at offset \(offset.rawValue)"
+                if Self.isIntact(response.records), propose(replica, because: cause) {
                     return end()
                 }
             case .failure(let failure):

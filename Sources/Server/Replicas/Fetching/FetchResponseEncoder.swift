@@ -145,7 +145,7 @@ package struct FetchResponseEncoder: ~Copyable {
         let currentLeader = includesCurrentLeader ? result.currentLeader : nil
         guard
             result.divergingEpoch != nil || currentLeader != nil || !result.epochStarts.isEmpty
-                || result.tombstoneRemoval != nil
+                || result.tombstoneRemovalEnd != nil
         else { return frame.writer.unsignedVarint(0) }
         var data = FetchResponse.PartitionData()
         if let diverging = result.divergingEpoch {
@@ -157,7 +157,7 @@ package struct FetchResponseEncoder: ~Copyable {
                 leaderID: leader.id.rawValue, leaderEpoch: leader.epoch.rawValue)
         }
         data.epochStarts = EpochStartsField.field(listing: result.epochStarts)
-        data.tombstoneRemovalEnd = result.tombstoneRemoval?.end.rawValue
+        data.tombstoneRemovalEnd = result.tombstoneRemovalEnd?.rawValue
         try data.encodeTaggedSection(to: &frame.writer, version: version)
     }
 

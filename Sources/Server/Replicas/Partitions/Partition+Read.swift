@@ -261,8 +261,8 @@ extension Partition {
         result.readableEnd = readableEnd(for: reader)
         result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
         if reader.isFollower || target.logCopy != nil, settings.cleaning != nil {
-            let end = leader != nil ? removalEndForFollowers : removalEndForLeader
-            result.tombstoneRemoval = end.map(TombstoneRemovalField.init(end:))
+            result.tombstoneRemovalEnd =
+                leader != nil ? removalEndForFollowers : removalEndForLeader
         }
         return result
     }

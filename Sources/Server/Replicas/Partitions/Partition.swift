@@ -409,22 +409,15 @@ package final class Partition {
         replicaManager.failDirectory(directory, .file(error), name)
     }
 
-    /// Takes the replica offline. The shard calls this for every replica in a failed log directory.
-    func goOffline() {
+    /// Takes the replica offline, because its log directory has failed, or because its log is closed or removed.
+    ///
+    /// - Parameter error: The error with which the waiting requests fail.
+    func goOffline(with error: ErrorCode = .kafkaStorageError) {
         guard !isOffline else { return }
         discardReplacement()
         stepDown()
         isOffline = true
-        failWaiters(.kafkaStorageError)
-        fetchWatches.fireAll()
-    }
-
-    /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.
-    func retire() {
-        discardReplacement()
-        stepDown()
-        isOffline = true
-        failWaiters(.unknownTopicOrPartition)
+        failWaiters(error)
         fetchWatches.fireAll()
     }
 }

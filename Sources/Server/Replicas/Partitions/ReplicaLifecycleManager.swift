@@ -318,7 +318,7 @@ package final class ReplicaLifecycleManager {
         let offsets = log.logStartOffset..<(log.size > 0 ? log.logEndOffset : log.logStartOffset)
         let isKept = partition.decideRemoval(of: offsets, isStray ? .stray : .unassigned) != .delete
         let isHeld = context.isDeletionHeld && log.size > 0
-        partition.retire()
+        partition.goOffline(with: .unknownTopicOrPartition)
         // Keep the move markers if a duplicate log of this replica stays in use.
         if replicaManager.partitions[partition.key] == nil { removeMoveMarkers(of: partition.key) }
         replicaManager.storage.removeReplica(partition.directory)

@@ -87,23 +87,8 @@ package final class ReplicaReader {
         self.connections = connections ?? ReplicaConnectionPool(replicaManager.context)
     }
 
-    /// Fetches about 1 MiB from `replica`, starting at `offset`.
-    package func read(
-        from offset: Offset, at replica: BrokerID,
-        completion: @escaping (Result<SharedBytes, FetchFailure>) -> Void
-    ) {
-        fetch(from: offset, at: replica) { result in
-            completion(
-                result.flatMap { response in
-                    response.records.isEmpty
-                        ? .failure(FetchFailure("the replica returned no records"))
-                        : .success(response.records)
-                })
-        }
-    }
-
-    /// Fetches about 1 MiB from `replica`, starting at `offset`. Unlike `read`, this method also returns the log start
-    /// offset and the high watermark of that replica, and succeeds if the replica has no records at `offset`.
+    /// Fetches about 1 MiB from `replica`, starting at `offset`. The fetch also succeeds if the replica has no records
+    /// at `offset`.
     package func fetch(
         from offset: Offset, at replica: BrokerID, for purpose: Purpose = .records,
         completion: @escaping (Result<Response, FetchFailure>) -> Void
@@ -175,8 +160,7 @@ package final class ReplicaReader {
                     highWatermark: Offset(partitionData.highWatermark),
                     divergence: partitionData.divergence,
                     epochStarts: EpochStartsField.entries(in: partitionData),
-                    tombstoneRemovalEnd: TombstoneRemovalField(
-                        in: partitionData)?.end))
+                    tombstoneRemovalEnd: partitionData.tombstoneRemovalEnd.map { Offset($0) }))
         }
     }
 }

@@ -156,7 +156,7 @@ extension ReplicaFetcher {
         if partition.isThrottledFollower, !records.isEmpty {
             context.node.followerQuota.record(records.count, at: context.loop.now)
         }
-        let removalEnd = TombstoneRemovalField(in: data)?.end
+        let removalEnd = data.tombstoneRemovalEnd.map { Offset($0) }
         try partition.checkForMissedCompaction(
             in: records, leaderHighWatermark: Offset(data.highWatermark),
             leaderRemovalEnd: removalEnd)

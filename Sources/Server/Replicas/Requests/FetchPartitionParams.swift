@@ -117,7 +117,8 @@ package struct FetchPartitionResult: Sendable {
     var lastStableOffset: Offset = .none
     var logStartOffset: Offset = .none
     var divergingEpoch: OffsetAndEpoch?
-    var tombstoneRemoval: TombstoneRemovalField?
+    /// The value of the extension field that replicas receive in a compacted partition.
+    var tombstoneRemovalEnd: Offset?
     /// The leader hint that accompanies NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH (KIP-951).
     package var currentLeader: Leader?
     /// The replica that the consumer should fetch from next. If set, the result has no records.

@@ -111,7 +111,8 @@ struct FutureReplicaTests {
         try replica.partition.log.setNeedsRebuild(needsRebuild)
         replica.lead(by: 2, in: 1)
         let result = read(replica.partition, for: .follower(2, .none))
-        #expect(result.error == ErrorCode.none && (result.tombstoneRemoval == nil) == needsRebuild)
+        #expect(result.error == ErrorCode.none)
+        #expect((result.tombstoneRemovalEnd == nil) == needsRebuild)
     }
 
     @Test func `a mirrored log passes no tombstone removal end to its followers`() throws {
