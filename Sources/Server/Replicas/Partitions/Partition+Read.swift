@@ -32,7 +32,9 @@ extension Partition {
         guard canServe(reader) else {
             return .failure(.notLeaderOrFollower, leader: currentLeader)
         }
-        return nil
+        guard isAwaitingHandOver, let reader else { return nil }
+        if case .follower(let id, _) = reader, assigned.inSyncReplicas.contains(id) { return nil }
+        return .failure(.notLeaderOrFollower)
     }
 
     /// Returns true if the replica's current role allows it to serve `reader`. A nil reader requires the leader.
@@ -122,7 +124,6 @@ extension Partition {
         let rejection = validateEpochAndRole(
             currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
         if let rejection { return rejection }
-        if isAwaitingHandOver, !isInSync(reader) { return .failure(.notLeaderOrFollower) }
         if isFirstRead, reader.isFollower, target.logStartOffset > log.earliestOffset {
             handleHigherLogStart(target.logStartOffset)
         }
@@ -184,14 +185,6 @@ extension Partition {
                 hasWaited: !isFirstRead, into: result)
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
-        }
-    }
-
-    private func isInSync(_ reader: FetchClient) -> Bool {
-        if case .follower(let id, _) = reader {
-            assigned.inSyncReplicas.contains(id)
-        } else {
-            false
         }
     }
 

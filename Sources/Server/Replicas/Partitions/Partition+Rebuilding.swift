@@ -186,8 +186,8 @@ extension Partition {
     /// raises the value of a mirrored log, and a follower syncs its manifest for each new value that it receives.
     var removalEndForFollowers: Offset? { isMirrored ? nil : log.tombstoneRemovalEnd }
 
-    /// The tombstone removal end that a fetch by the leader receives. The value is nil if this follower needs a rebuild,
-    /// so an outdated leader hands over only to a follower that returns the value.
+    /// The tombstone removal end that a fetch by the leader receives. The value is nil if this follower needs a
+    /// rebuild, so an outdated leader hands over only to a follower that returns the value.
     var removalEndForLeader: Offset? { lifecycle.rebuild == nil ? log.tombstoneRemovalEnd : nil }
 
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
