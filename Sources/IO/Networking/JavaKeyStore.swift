@@ -128,12 +128,12 @@ private enum JavaKeyProtection {
         var derivation: (salt: [UInt8], iterations: Int)?
         do throws(DecodeError) {
             var outer = ByteReader(der)
-            var info = ByteReader(try element(0x30, &outer))
-            var algorithm = ByteReader(try element(0x30, &info))
-            encrypted = try element(0x04, &info).array
-            let identifier = try element(0x06, &algorithm)
+            var info = ByteReader(try outer.derContent(tagged: 0x30))
+            var algorithm = ByteReader(try info.derContent(tagged: 0x30))
+            encrypted = try info.derContent(tagged: 0x04).array
+            let identifier = try algorithm.derContent(tagged: 0x06)
             if identifier == tripleDES {
-                derivation = try derivationParameters(try element(0x30, &algorithm))
+                derivation = try derivationParameters(try algorithm.derContent(tagged: 0x30))
             } else if identifier != streamCipher {
                 throw .invalidValue("algorithm")
             }
@@ -144,30 +144,18 @@ private enum JavaKeyProtection {
         return try decryptTripleDES(encrypted, password, derivation.salt, derivation.iterations)
     }
 
-    /// Reads one DER element with the given tag and returns its content.
-    private static func element(
-        _ tag: UInt8, _ reader: inout ByteReader
-    ) throws(DecodeError) -> SharedBytes {
-        let (found, first): (UInt8, UInt8) = (try reader.integer(), try reader.integer())
-        guard found == tag, first <= 0x83 else { throw .invalidValue("tag") }
-        let count = first < 0x80 ? Int(first) : number(try reader.bytes(Int(first - 0x80)))
-        return try reader.bytes(count)
-    }
-
-    /// Decodes a big-endian number of at most four bytes.
-    private static func number(_ bytes: SharedBytes) -> Int {
-        bytes.array.reduce(0) { $0 << 8 | Int($1) }
-    }
-
     private static func derivationParameters(
         _ der: SharedBytes
     ) throws(DecodeError) -> (salt: [UInt8], iterations: Int) {
         var reader = ByteReader(der)
-        let (salt, count) = (try element(0x04, &reader), try element(0x02, &reader))
-        guard salt.count == 8, count.count <= 4, (1...iterationsMax).contains(number(count)) else {
+        let (salt, count) = (
+            try reader.derContent(tagged: 0x04), try reader.derContent(tagged: 0x02)
+        )
+        guard salt.count == 8, count.count <= 4, (1...iterationsMax).contains(count.bigEndianNumber)
+        else {
             throw .invalidValue("parameters")
         }
-        return (salt.array, number(count))
+        return (salt.array, count.bigEndianNumber)
     }
 
     /// Decrypts `salt, key XOR stream, SHA-1(password, key)`. Each block of the stream is the SHA-1 of the password and

@@ -245,26 +245,15 @@ private struct Certificate {
 
     private init(_ der: SharedBytes) throws(DecodeError) {
         var outer = ByteReader(der)
-        var certificate = ByteReader(try Self.element(&outer).content)
-        var fields = ByteReader(try Self.element(&certificate).content)
+        var certificate = ByteReader(try outer.derElement().content)
+        var fields = ByteReader(try certificate.derElement().content)
         // Skip the optional version, the serial number and the signature algorithm.
-        let hasVersion = try Self.element(&fields).tag == 0xA0
-        for _ in 0..<(hasVersion ? 2 : 1) { _ = try Self.element(&fields) }
-        issuer = try Self.element(&fields).content
+        let hasVersion = try fields.derElement().tag == 0xA0
+        for _ in 0..<(hasVersion ? 2 : 1) { _ = try fields.derElement() }
+        issuer = try fields.derElement().content
         // Skip the validity period.
-        _ = try Self.element(&fields)
-        subject = try Self.element(&fields).content
+        _ = try fields.derElement()
+        subject = try fields.derElement().content
         self.der = der
-    }
-
-    /// Reads one DER element.
-    private static func element(_ reader: inout ByteReader) throws(DecodeError) -> (
-        tag: UInt8, content: SharedBytes
-    ) {
-        let (tag, first): (UInt8, UInt8) = (try reader.integer(), try reader.integer())
-        guard first >= 0x80 else { return (tag, try reader.bytes(Int(first))) }
-        guard first <= 0x83 else { throw .invalidValue("length") }
-        let count = try reader.bytes(Int(first - 0x80)).array.reduce(0) { $0 << 8 | Int($1) }
-        return (tag, try reader.bytes(count))
     }
 }
