@@ -42,7 +42,7 @@ extension ClusterHealthData {
     private func finding(_ summary: SetAsideSummary, of id: BrokerID) -> HealthFinding {
         let named = summary.partitions
         let hasUnlistedEntries = summary.entries > named.count
-        var finding = Self.finding(summary, onBroker: id)
+        var finding = self.finding(summary, onBroker: id)
         if hasUnlistedEntries, finding.severity > .note {
             finding.problem +=
                 " The broker lists only some partitions, so others may be affected too."
@@ -56,12 +56,41 @@ extension ClusterHealthData {
         return finding.about(broker: hasUnlistedEntries ? id : nil, partitions: named)
     }
 
-    private static func finding(_ summary: SetAsideSummary, onBroker id: BrokerID) -> HealthFinding
+    /// Returns the remedies for a broker's missing or corrupt records. They include the acceptance of a loss only for a
+    /// partition in which every other replica has reported that it lacks the same records.
+    private func repairs(for summary: SetAsideSummary, onBroker id: BrokerID) -> [Remedy] {
+        let named = summary.partitions
+        let affected = partitions.filter { named.contains($0.name) }
+        let sources = affected.map { possibleSources(of: $0, onBroker: id) }
+        if let lost = zip(affected, sources).first(where: { $1.isEmpty })?.0 {
+            return Remedy.forDamagedRecords(of: lost.name, on: id)
+        }
+        let isInSync = zip(affected, sources).allSatisfy {
+            $1.contains(where: $0.inSyncReplicas.contains)
+        }
+        return Remedy.forRepairableRecords(on: id, fromInSyncReplica: isInSync && !affected.isEmpty)
+    }
+
+    /// Returns the other replicas that may have some of the records that a broker reports as missing or corrupt. A
+    /// replica that has not responded is among them.
+    private func possibleSources(of partition: PartitionHealthData, onBroker id: BrokerID)
+        -> [BrokerID]
     {
+        func damagedOffsets(on broker: BrokerID) -> [ClosedRange<Int64>] {
+            guard case .observed(let node) = nodes[broker] else { return [] }
+            return node.setAside.flatMap { $0.damagedOffsets(of: partition.name) }
+        }
+        let needed = damagedOffsets(on: id)
+        return partition.replicas.filter { replica in
+            let lacked = damagedOffsets(on: replica)
+            return replica != id && (needed.isEmpty || !needed.allSatisfy(lacked.covers))
+        }
+    }
+
+    private func finding(_ summary: SetAsideSummary, onBroker id: BrokerID) -> HealthFinding {
         let broker = "Broker \(id.rawValue)"
         let entries = "\(summary.entries) \(summary.entries == 1 ? "entry" : "entries")"
         let evidence = "\(entries), \(summary.bytes) bytes: \(summary.examples)"
-        let repairs = Remedy.forDamagedRecords(of: summary.partitions.first, on: id)
         switch summary.impact {
         case "lost":
             return HealthFinding(
@@ -73,12 +102,12 @@ extension ClusterHealthData {
             return HealthFinding(
                 .error, .missingRecords,
                 "\(broker) lacks records, because segment files were deleted, emptied or shortened.",
-                evidence: summary.examples, remedies: repairs)
+                evidence: summary.examples, remedies: repairs(for: summary, onBroker: id))
         case "corrupt":
             return HealthFinding(
                 .error, .corruptRecords,
                 "\(broker) has corrupt records that it could not repair from another replica.",
-                evidence: summary.examples, remedies: repairs)
+                evidence: summary.examples, remedies: repairs(for: summary, onBroker: id))
         case "no-loss":
             return HealthFinding(
                 .note, .setAside, "\(broker) has set aside data that was repaired or superseded.",
@@ -94,5 +123,17 @@ extension ClusterHealthData {
                 "\(broker) has set aside committed records, which may be missing from their partitions.",
                 evidence: evidence, remedies: [.listSetAside(on: id), .discardSetAside(on: id)])
         }
+    }
+}
+
+extension [ClosedRange<Int64>] {
+    /// Returns true if each offset of `range` is in one of these ranges.
+    fileprivate func covers(_ range: ClosedRange<Int64>) -> Bool {
+        var next = range.lowerBound
+        for part in sorted(by: { $0.lowerBound < $1.lowerBound }) where part.contains(next) {
+            if part.upperBound >= range.upperBound { return true }
+            next = part.upperBound + 1
+        }
+        return false
     }
 }

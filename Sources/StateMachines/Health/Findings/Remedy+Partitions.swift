@@ -107,6 +107,15 @@ extension Remedy {
         ]
     }
 
+    /// Returns the remedies for a replica whose missing or unreadable records another replica may still have.
+    ///
+    /// - Parameter isInSync: True if such a replica is in the ISR, so that the broker can copy the records at once.
+    static func forRepairableRecords(on id: BrokerID, fromInSyncReplica isInSync: Bool) -> [Remedy]
+    {
+        isInSync
+            ? [.allowRebuild] : [.startOtherReplicas, .restoreFiles(of: "broker \(id.rawValue)")]
+    }
+
     private static let startOtherReplicas = keepingData(
         "start any stopped replicas of the partition, from which the broker then copies the records"
     )
@@ -120,8 +129,8 @@ extension Remedy {
     private static func acceptLoss(of partition: TopicPartition?, on broker: String) -> Remedy {
         .discarding(
             "the damaged records, and the transactions whose markers are among them",
-            "if no backup exists, stop \(broker), accept the loss of each partition on its machine, "
-                + "and start the broker",
+            "if no other replica and no backup has the records, stop \(broker), accept the loss of each such "
+                + "partition on its machine, and start the broker",
             run: "martlet storage accept-loss -c FILE "
                 + Identifier(partition?.description ?? "PARTITION").formattedAsShellOption(
                     "partition"))

@@ -237,6 +237,19 @@ package struct SetAsideSummary: Hashable, Sendable {
         }
     }
 
+    /// Returns the offsets of a partition that `examples` lists as missing or corrupt.
+    func damagedOffsets(of partition: TopicPartition) -> [ClosedRange<Int64>] {
+        guard impact == "missing" || impact == "corrupt" else { return [] }
+        return examples.split(separator: ",").compactMap { example in
+            // An example has the form "orders-0 offsets 10 to 19".
+            let words = example.split(separator: " ")
+            guard words.count == 5, words[0] == partition.description,
+                let first = Int64(words[2]), let last = Int64(words[4]), first <= last
+            else { return nil }
+            return first...last
+        }
+    }
+
     /// True if this summary reports that the broker is not allowed to delete records. After a recovery of the metadata
     /// quorum, brokers delete no records until an operator confirms the recovery (docs/design/quorum.md).
     ///

@@ -173,6 +173,45 @@ struct RemedyTests {
         }
     }
 
+    @Test(arguments: [
+        (leader: "", other: "", isLost: false),
+        (leader: "t-0 offsets 0 to 79", other: "", isLost: false),
+        (leader: "t-0 offsets 0 to 79", other: "t-0 offsets 0 to 39", isLost: false),
+        (leader: "t-0 offsets 0 to 79", other: "u-0 offsets 0 to 79", isLost: false),
+        (
+            leader: "t-0 offsets 0 to 99", other: "t-0 offsets 0 to 39, t-0 offsets 40 to 79",
+            isLost: true
+        ),
+    ])
+    func `a follower may accept a loss only if all replicas lack its records`(
+        damage: (leader: String, other: String, isLost: Bool)
+    ) throws {
+        var cluster = ClusterHealthData.healthy
+        for (number, examples) in [
+            (1, damage.leader), (2, "t-0 offsets 0 to 79"), (3, damage.other),
+        ]
+        where !examples.isEmpty {
+            cluster.setAside("missing\t1\t0\t\(examples)", on: Int32(number))
+        }
+        let finding = try #require(
+            cluster.recordFindings.first { $0.problem.hasPrefix("Broker 2") })
+        #expect(finding.remedies.contains { $0.discardsData } == damage.isLost)
+    }
+
+    @Test func `no loss is accepted while a replica that may have the records does not respond`() {
+        var cluster = ClusterHealthData.healthy
+        for number: Int32 in 1...2 {
+            cluster.setAside("corrupt\t1\t0\tt-0 offsets 1 to 2", on: number)
+        }
+        cluster.nodes[BrokerID(3)] = nil
+        cluster.partition.inSyncReplicas.removeLast()
+        let remedies = cluster.recordFindings.map(\.remedy)
+        #expect(remedies.count == 2)
+        #expect(
+            remedies.allSatisfy { $0.hasPrefix("start any stopped") && !$0.contains("accept-loss") }
+        )
+    }
+
     @Test func `no remedy that keeps the data runs a destructive command`() {
         let destructive = [
             "delete-records", "type unclean", "recover-quorum", "discard ", "--purge",
