@@ -144,6 +144,7 @@ package final class RequestDispatcher {
     func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {
         connectionManager.connectionClosed(connection)
         connectionManager.clientRefresher.unregister(connection)
+        context.node.clientTelemetry.connectionClosed(peer: connection.peer)
         if let follower = connection.usage.follower, reason.isByPeer {
             context.controlPlane?.run { $0.followerDisconnected(follower) }
         }

@@ -37,31 +37,29 @@ public struct MergedSubscription: Equatable, Sendable {
 
 /// The state of one client instance, like Kafka's `ClientMetricsInstance`.
 struct ClientInstance: Sendable {
-    /// The instance's protocol state, which is reset when the subscriptions change or the client uses a new connection.
+    /// The instance's protocol state, which is reset when the subscriptions change or the connection of its first
+    /// request closes.
     struct Session: Sendable {
         let subscription: MergedSubscription
         let subscriptionsVersion: Int
-        /// The client's address and port.
-        let connection: [String]
         var isTerminating = false
         var lastError = ErrorCode.none
         private var lastRequestAt: Instant?
         /// True if the last accepted request was a push.
         private var hasPushed = false
 
-        init(_ subscription: MergedSubscription, subscriptionsVersion: Int, connection: [String]) {
+        init(_ subscription: MergedSubscription, subscriptionsVersion: Int) {
             self.subscription = subscription
             self.subscriptionsVersion = subscriptionsVersion
-            self.connection = connection
         }
 
-        /// Returns false if the subscription request follows the previous request within the push interval. Otherwise,
-        /// records the time and returns true.
+        /// Records the time and returns true if the push interval has elapsed since the previous request. An earlier
+        /// subscription request is admitted only after the two errors that make a client repeat it immediately.
         mutating func admitSubscriptionRequest(at now: Instant) -> Bool {
-            // After these two errors, a client must request its subscription again immediately.
-            let isRetry =
-                lastError == .unknownSubscriptionId || lastError == .unsupportedCompressionType
-            guard isRetry || hasIntervalElapsed(at: now) else { return false }
+            guard hasIntervalElapsed(at: now) else {
+                return lastError == .unknownSubscriptionId
+                    || lastError == .unsupportedCompressionType
+            }
             (lastRequestAt, hasPushed) = (now, false)
             return true
         }
@@ -79,7 +77,8 @@ struct ClientInstance: Sendable {
         }
     }
 
-    var session: Session
+    /// Nil after the connection has closed. The series remain until the instance expires.
+    var session: Session?
     var expiresAt = Instant.zero
     /// The sequence number of the instance's last request, for LRU eviction.
     var lastUse: UInt64 = 0

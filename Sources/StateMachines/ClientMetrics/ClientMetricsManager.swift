@@ -46,6 +46,8 @@ public struct ClientMetricsManager: Sendable {
     private var subscriptions: [ClientMetricsSubscription] = []
     private var subscriptionsVersion = 0
     private var instances: [UUID: ClientInstance] = [:]
+    /// The instance whose session each open connection has started most recently.
+    private var instancesByConnection: [String: UUID] = [:]
     private var requestCount: UInt64 = 0
     private var nextExpiryCheck = Instant.zero
 
@@ -100,10 +102,8 @@ public struct ClientMetricsManager: Sendable {
             } else {
                 push.size > bytesMax ? .telemetryTooLarge : .none
             }
-        if push.isTerminating {
-            session.isTerminating = true
-            instances[id]?.expiresAt = now + Self.expiryMin
-        }
+        session.isTerminating = push.isTerminating
+        if push.isTerminating { instances[id]?.expiresAt = now + Self.expiryMin }
         guard session.lastError == .none, let codec else {
             throw Rejection(code: session.lastError)
         }
@@ -157,18 +157,15 @@ public struct ClientMetricsManager: Sendable {
         -> ClientInstance.Session
     {
         if now >= nextExpiryCheck { removeExpired(now: now) }
-        let connection = [client.address, client.port]
         let session: ClientInstance.Session
-        if let known = instances[id]?.session, known.subscriptionsVersion == subscriptionsVersion,
-            known.connection == connection
-        {
+        if let known = instances[id]?.session, known.subscriptionsVersion == subscriptionsVersion {
             session = known
         } else {
             let matching = subscriptions.filter { $0.matches(client, instanceID: id) }
             session = .init(
                 MergedSubscription(matching, instanceID: id),
-                subscriptionsVersion: subscriptionsVersion,
-                connection: connection)
+                subscriptionsVersion: subscriptionsVersion)
+            instancesByConnection[client.connection] = id
         }
         if instances[id] == nil {
             if instances.count >= Self.instancesMax { evictLeastRecentlyUsed() }
@@ -178,6 +175,12 @@ public struct ClientMetricsManager: Sendable {
         instances[id]?.lastUse = requestCount
         instances[id]?.expiresAt = now + max(Self.expiryMin, session.subscription.pushInterval * 3)
         return session
+    }
+
+    /// Ends the session that a connection has started, so that its client is not throttled after it has reconnected.
+    public mutating func connectionClosed(_ connection: String) {
+        guard let id = instancesByConnection.removeValue(forKey: connection) else { return }
+        instances[id]?.session = nil
     }
 
     /// Removes the expired instances and their series.

@@ -9,16 +9,19 @@ public struct ClientAttributes: Equatable, Sendable {
     public let softwareVersion: String
     public let address: String
     public let port: String
+    /// The identifier of the client's connection.
+    public let connection: String
 
     public init(
         clientID: String?, softwareName: String, softwareVersion: String, address: String,
-        port: String
+        port: String, connection: String
     ) {
         self.clientID = clientID
         self.softwareName = softwareName
         self.softwareVersion = softwareVersion
         self.address = address
         self.port = port
+        self.connection = connection
     }
 }
 

@@ -47,6 +47,6 @@ extension RequestScope {
             clientID: context.header.clientID?.text, softwareName: software?.name ?? "unknown",
             softwareVersion: software?.version ?? "unknown",
             address: PeerAddress.aclHost(of: context.peer).text,
-            port: String(context.peer.split(separator: ":").last ?? ""))
+            port: String(context.peer.split(separator: ":").last ?? ""), connection: context.peer)
     }
 }

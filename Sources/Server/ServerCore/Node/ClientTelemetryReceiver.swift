@@ -99,6 +99,11 @@ public final class ClientTelemetryReceiver: Sendable {
         completion(.throttlingQuotaExceeded)
     }
 
+    /// Ends the session that the connection from `peer` has started, if any.
+    public func connectionClosed(peer: String) {
+        manager.withLock { $0.connectionClosed(peer) }
+    }
+
     /// Returns the pushed series that have not expired, and the receiver's own metrics.
     public func samples(at now: Instant) -> [MetricSample] {
         // The samples are built from a copy, so that requests do not wait for the scrape.

@@ -11,7 +11,7 @@ final class ClientMetricsManagerTests {
     private let id = UUID(high: 9, low: 9)
     private let client = ClientAttributes(
         clientID: "orders-1", softwareName: "librdkafka", softwareVersion: "2.0",
-        address: "10.0.0.1", port: "5")
+        address: "10.0.0.1", port: "5", connection: "10.0.0.1:5")
 
     init() throws { try subscribe(["metrics": "*", "interval.ms": "1000"]) }
 
@@ -90,9 +90,26 @@ final class ClientMetricsManagerTests {
         try subscribe(["metrics": "a", "interval.ms": "1000"])
         #expect(push(old.id) == .unknownSubscriptionId)
         let new = try get()
+        #expect(push(new.id) == .throttlingQuotaExceeded)
+        now = now + .seconds(1)
         #expect(push(new.id, codec: -1) == .unsupportedCompressionType)
         #expect(try get() == new)
+        now = now + .seconds(1)
         #expect(push(new.id, size: 101) == .telemetryTooLarge)
+    }
+
+    @Test func `a client is throttled on a second connection until its first connection closes`()
+        throws
+    {
+        let second = ClientAttributes(
+            clientID: "orders-1", softwareName: "librdkafka", softwareVersion: "2.0",
+            address: "10.0.0.1", port: "6", connection: "10.0.0.1:6")
+        let subscription = try get()
+        #expect(throws: ClientMetricsManager.Rejection(code: .throttlingQuotaExceeded)) {
+            try manager.subscription(of: id, second, now: now)
+        }
+        manager.connectionClosed(client.connection)
+        #expect(try manager.subscription(of: id, second, now: now) == subscription)
     }
 
     @Test func `a push replaces gauges and adds deltas, and metrics expire with their client`()
