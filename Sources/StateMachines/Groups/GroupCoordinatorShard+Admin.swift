@@ -16,6 +16,13 @@ extension GroupCoordinatorShard {
         emptySimpleGroups.insert(group)
     }
 
+    /// Creates the simple group of an offset commit in which every partition has failed, unless the group exists.
+    mutating func createUnlistedGroup(_ group: Identifier) {
+        guard !exists(group) else { return }
+        keepSimpleGroup(group)
+        if exists(group) { unlistedGroups.insert(group) }
+    }
+
     /// Throws GROUP_MAX_SIZE_REACHED if this coordinator shard has reached its maximum number of groups.
     func checkGroupLimit() throws(GroupRequestError) {
         guard groupCount < groupsMax else {
@@ -63,7 +70,8 @@ extension GroupCoordinatorShard {
                 id: $0.id, protocolType: $0.protocolType ?? "", state: $0.phase.name,
                 type: GroupListing.classicType)
         }
-        for group in emptySimpleGroups.union(offsets.groupIDs) where isSimple(group) {
+        for group in emptySimpleGroups.subtracting(unlistedGroups).union(offsets.groupIDs)
+        where isSimple(group) {
             found.append(
                 GroupListing(
                     id: group, protocolType: "", state: ClassicGroup.Phase.empty.name,
@@ -76,7 +84,7 @@ extension GroupCoordinatorShard {
     /// Describes a classic group for DescribeGroups. Returns nil if no classic group has this ID.
     public func describeClassic(_ group: Identifier) -> DescribedClassicGroup? {
         if let found = classic[group] { return DescribedClassicGroup(found) }
-        guard isSimple(group) else { return nil }
+        guard isSimple(group), !unlistedGroups.contains(group) else { return nil }
         return DescribedClassicGroup(ClassicGroup(id: group))
     }
 

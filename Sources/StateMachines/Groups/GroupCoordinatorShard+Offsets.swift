@@ -17,7 +17,7 @@ extension GroupCoordinatorShard {
             shard.renewSession(of: request.memberIdentity.memberID, in: request.groupID, &context)
             let (codes, records) = Self.results(of: request, context)
             if records.isEmpty {
-                shard.keepSimpleGroup(request.groupID)
+                shard.createUnlistedGroup(request.groupID)
                 context.reply(ticket, .offsets(codes))
             } else {
                 context.write(records, then: .reply(ticket, .offsets(codes)))

@@ -23,7 +23,7 @@ extension GroupCoordinatorShard {
             }
             let (codes, records) = Self.results(of: request, context)
             if records.isEmpty {
-                shard.keepSimpleGroup(request.groupID)
+                shard.createUnlistedGroup(request.groupID)
                 context.reply(ticket, .offsets(codes))
             } else {
                 context.write(records, by: producer, then: .reply(ticket, .offsets(codes)))
@@ -61,6 +61,7 @@ extension GroupCoordinatorShard {
     /// affected groups.
     @discardableResult
     public mutating func transactionEnded(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
+        unlistedGroups = []
         let groups = offsets.completeTransaction(producer, isCommit: isCommit)
         for group in groups { keepSimpleGroup(group) }
         return groups

@@ -27,6 +27,9 @@ public struct GroupCoordinatorShard: Sendable {
     /// The simple groups that have no offsets. A simple group is created by an offset commit and never had a member. As
     /// in Kafka, it exists until it is deleted or an expiration check finds it without offsets.
     var emptySimpleGroups: Set<Identifier> = []
+    /// The simple groups that a failed offset commit has created since the latest write. Kafka's reads see the state
+    /// at the latest write, so these groups are neither listed nor described.
+    var unlistedGroups: Set<Identifier> = []
     /// The committed offsets of deleted topics that can still be undeleted.
     var retainedOffsets = RetainedOffsetTable()
     /// True if a write that retains or restores the committed offsets of a deleted topic has failed, and the
@@ -58,6 +61,7 @@ public struct GroupCoordinatorShard: Sendable {
     public mutating func appended(
         _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil
     ) {
+        unlistedGroups = []
         for record in records { replay(record, in: producer?.id) }
         guard let group = records.last?.groupID, histories[group] != nil else { return }
         if classic[group] == nil, !consumers.has(group), !shares.has(group), !streams.has(group) {

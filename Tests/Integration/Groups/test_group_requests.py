@@ -3,7 +3,7 @@
 import time
 import unittest
 
-from support.clients.raw_client import RawClient
+from support.clients.raw_client import RawClient, commit_fields, until
 from support.clients.raw_request_case import (
     GROUP_DENIED,
     NONE,
@@ -12,10 +12,10 @@ from support.clients.raw_request_case import (
     UNSUPPORTED_VERSION,
     RawRequestCase,
 )
-from support.cluster import Cluster, run
+from support.cluster import PORT_BASE, Cluster, run
 
 INCONSISTENT_GROUP_PROTOCOL, INVALID_GROUP_ID, UNKNOWN_MEMBER_ID, MEMBER_ID_REQUIRED = 23, 24, 25, 79
-INVALID_SESSION_TIMEOUT, INVALID_REQUEST = 26, 42
+OFFSET_METADATA_TOO_LARGE, INVALID_SESSION_TIMEOUT, INVALID_REQUEST = 12, 26, 42
 
 
 class ConsumerGroupRequests(RawRequestCase):
@@ -37,6 +37,25 @@ class ConsumerGroupRequests(RawRequestCase):
         self.assertEqual(error(), (NOT_FOUND, f"Group {self.name} not found."))
         self.join_consumer_member(SubscribedTopicNames=["orders"])
         self.assertEqual(error(), (NOT_FOUND, f"Group {self.name} is not a share group."))
+
+    def test_a_group_whose_commit_has_failed_is_listed_only_after_the_next_write_of_its_coordinator(self):
+        def commit(group, metadata):
+            response = client.call("OffsetCommit", 8, **commit_fields(group, "orders", {0: 1}, metadata))
+            return response["Topics"][0]["Partitions"][0]["ErrorCode"]
+
+        def groups():
+            return sorted(each["GroupId"] for each in client.call("ListGroups", 0)["Groups"])
+
+        options = dict(port_base=PORT_BASE + 10, offsets_topic_num_partitions=1)
+        with Cluster(1, **options) as cluster, RawClient(cluster.start().port(1)) as client:
+            client.create_topic("orders")
+            client.call("FindCoordinator", 0, Key="other")
+            until(lambda: commit("other", "") == NONE, "the coordinator is ready")
+            self.assertEqual(commit("failed", "x" * 5000), OFFSET_METADATA_TOO_LARGE)
+            self.assertEqual(groups(), ["other"])
+            self.assertEqual(client.call("DescribeGroups", 0, Groups=["failed"])["Groups"][0]["GroupState"], "Dead")
+            self.assertEqual(commit("other", ""), NONE)
+            self.assertEqual(groups(), ["failed", "other"])
 
     def test_describe_rejects_an_empty_group_id(self):
         self.name = ""
