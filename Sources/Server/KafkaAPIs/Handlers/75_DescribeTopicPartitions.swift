@@ -86,6 +86,7 @@ enum DescribeTopicPartitionsHandler {
                 setNextCursor(at: topic.name, first)
                 return
             }
+            let limit = remainingPartitions
             var entry = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic(
                 name: topic.name, topicID: topic.id.uuid,
                 isInternal: InternalTopics.contains(topic.name),
@@ -100,6 +101,9 @@ enum DescribeTopicPartitionsHandler {
                 entry.partitions.append(self.partition(number, partition))
             }
             response.topics.append(entry)
+            // Kafka computes the end of the page in 32 bits, and returns it as the next cursor after an overflow.
+            let end = first.addingReportingOverflow(Int32(clamping: limit))
+            if end.overflow { setNextCursor(at: topic.name, end.partialValue) }
         }
 
         private mutating func setNextCursor(at topic: Identifier, _ partition: Int32) {
