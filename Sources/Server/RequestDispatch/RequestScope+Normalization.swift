@@ -84,7 +84,7 @@ extension Array {
         return topics
     }
 
-    private func combining<Key: Hashable>(
+    func combining<Key: Hashable>(
         by key: (Element) -> Key, _ combine: (inout Element, Element) -> Void
     ) -> [Element] {
         guard count > 1 else { return self }

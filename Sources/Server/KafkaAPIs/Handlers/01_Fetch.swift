@@ -165,12 +165,19 @@ enum FetchHandler {
     ) -> Duration {
         var leaders = LeaderEndpoints(image: shard.context.image, listener: context.listener.name)
         var topics = FetchResultsByTopic()
+        // As in Kafka, the partitions that were not read come last, starting with those of unknown topic IDs.
+        var (unknownIDs, unread): ([Int], [Int]) = ([], [])
         for index in results.indices {
             let result = results[index]
             guard shard.fetchSessions.recordSent(result, of: index, in: use) else { continue }
             leaders.add(result.currentLeader)
-            topics.add(result, of: use.targets[index].key)
+            switch result.error {
+            case .unknownTopicId: unknownIDs.append(index)
+            case .unknownTopicOrPartition, .topicAuthorizationFailed: unread.append(index)
+            default: topics.add(result, of: use.targets[index].key)
+            }
         }
+        for index in unknownIDs + unread { topics.add(results[index], of: use.targets[index].key) }
         for topic in topics.list {
             shard.fetchSessions.recordFetchMetrics(topic, isFollower: isFollower)
         }

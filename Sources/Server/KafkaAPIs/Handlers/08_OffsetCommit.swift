@@ -25,12 +25,13 @@ enum OffsetCommitHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: OffsetCommitRequest = try scope.request()
         let context = scope.context
-        let request = commit(wire, context.version, scope.shard.context.image)
+        let image = scope.shard.context.image
+        let request = commit(wire, context.version, image)
         guard request.hasKnownPartition else {
-            return context.respond(response(request.errorCodes(after: .error(.none)), wire))
+            return context.respond(response(request.errorCodes(after: .error(.none)), wire, image))
         }
         scope.submit(toGroup: request.groupID) { reply in
-            response(request.errorCodes(after: reply), wire)
+            response(request.errorCodes(after: reply), wire, image)
         } operation: { stateMachine, ticket, now, time in
             stateMachine.commit(request, ticket, now: now, time: time)
         }
@@ -55,7 +56,7 @@ enum OffsetCommitHandler {
     }
 
     private static func response(
-        _ codes: [ErrorCode], _ wire: OffsetCommitRequest
+        _ codes: [ErrorCode], _ wire: OffsetCommitRequest, _ image: MetadataImage
     ) -> OffsetCommitResponse {
         var index = 0
         let topics = wire.topics.map { topic in
@@ -66,7 +67,15 @@ enum OffsetCommitHandler {
                     return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
                 })
         }
-        return OffsetCommitResponse(topics: topics)
+        return OffsetCommitResponse(
+            topics: topics.withUnknownPartitionsFirst(topicExists: image.hasTopic))
+    }
+}
+
+extension MetadataImage {
+    /// Returns true if the topic of a response entry exists, whether the entry has its name or its ID.
+    func hasTopic(of entry: some TopicResults) -> Bool {
+        topicID(named: entry.name) != nil || topic(TopicID(entry.topicID)) != nil
     }
 }
 

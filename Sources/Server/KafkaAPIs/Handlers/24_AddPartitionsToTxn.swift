@@ -79,7 +79,7 @@ enum AddPartitionsToTxnHandler {
         _ wire: Wire.AddPartitionsToTxnTransaction, _ codes: [ErrorCode], _ version: Int16
     ) -> [Topic] {
         var next = codes.makeIterator()
-        return wire.topics.map { topic in
+        let topics = wire.topics.map { topic in
             Topic(
                 name: topic.name,
                 resultsByPartition: topic.partitions.map { partition in
@@ -88,6 +88,11 @@ enum AddPartitionsToTxnHandler {
                     return .init(partitionIndex: partition, partitionErrorCode: code.rawValue)
                 })
         }
+        // Kafka collects the results in a map by partition, unless one result of the coordinator applies to all.
+        let isRejected =
+            codes.contains(.unknownTopicOrPartition) || codes.contains(.topicAuthorizationFailed)
+        guard isRejected || wire.verifyOnly else { return topics }
+        return topics.partitionMap(\.name, \.resultsByPartition, \.partitionIndex)
     }
 }
 

@@ -29,7 +29,8 @@ enum TxnOffsetCommitHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: TxnOffsetCommitRequest = try scope.request()
         let context = scope.context
-        let request = commit(wire, context.version, scope.shard.context.image)
+        let image = scope.shard.context.image
+        let request = commit(wire, context.version, image)
         let verification = TransactionVerificationRequest(
             transactionalID: wire.transactionalID,
             producer: TransactionalProducerIdentity(
@@ -38,7 +39,7 @@ enum TxnOffsetCommitHandler {
         let producer = TransactionalOffsetProducer(
             id: verification.producer.id, epoch: verification.producer.epoch)
         @Sendable func respond(_ reply: GroupReply) {
-            context.respond(response(request.errorCodes(after: reply), wire))
+            context.respond(response(request.errorCodes(after: reply), wire, image))
         }
         guard request.hasKnownPartition else { return respond(.error(.none)) }
         @Sendable func reject(_ error: ErrorCode) {
@@ -88,7 +89,7 @@ enum TxnOffsetCommitHandler {
     }
 
     private static func response(
-        _ codes: [ErrorCode], _ wire: TxnOffsetCommitRequest
+        _ codes: [ErrorCode], _ wire: TxnOffsetCommitRequest, _ image: MetadataImage
     ) -> TxnOffsetCommitResponse {
         var index = 0
         let topics = wire.topics.map { topic in
@@ -99,6 +100,7 @@ enum TxnOffsetCommitHandler {
                     return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
                 })
         }
-        return TxnOffsetCommitResponse(topics: topics)
+        return TxnOffsetCommitResponse(
+            topics: topics.withUnknownPartitionsFirst(topicExists: image.hasTopic))
     }
 }

@@ -24,7 +24,10 @@ enum OffsetDeleteHandler {
         }
         let known = zip(requested, isKnown).filter(\.1).map(\.0)
         scope.submit(toGroup: wire.groupID) { reply in
-            response(reply, wire, isKnown)
+            var response = Self.response(reply, wire, isKnown)
+            response.topics = response.topics.withUnknownPartitionsFirst(
+                topicExists: image.hasTopic)
+            return response
         } operation: { stateMachine, ticket, now, time in
             stateMachine.deleteOffsets(of: wire.groupID, known, ticket, now: now, time: time)
         }

@@ -69,16 +69,21 @@ enum DescribeShareGroupOffsetsHandler {
         Group(groupID: requestedGroup.groupID, errorCode: error)
     }
 
-    /// Returns the topics that the request lists for a group, or nil if it selects all topics of the group.
+    /// Returns the topics that the request lists for a group, or nil if it selects all topics of the group. As in
+    /// Kafka, the existing topics come first and have each partition once.
     private static func listedTopics(
         of requestedGroup: RequestedGroup, _ image: MetadataImage, _ access: RequestAuthorizer?
     ) -> [RequestedTopic]? {
-        requestedGroup.topics?.map { topic in
+        let topics = requestedGroup.topics?.map { topic in
             let isAllowed = access.mayDescribe(topic: topic.topicName)
             return RequestedTopic(
                 name: topic.topicName, id: isAllowed ? image.topicID(named: topic.topicName) : nil,
                 partitions: topic.partitions, error: isAllowed ? .none : .topicAuthorizationFailed)
         }
+        guard let topics else { return nil }
+        let existing = topics.filter { $0.id != nil }.partitionMap(\.name, \.partitions) { $0 }
+        let unknown = topics.filter { $0.id == nil && $0.error == .none }
+        return existing + unknown + topics.filter { $0.error != .none }
     }
 
     private static func describe(
@@ -111,7 +116,7 @@ enum DescribeShareGroupOffsetsHandler {
     private struct RequestedTopic {
         let name: Identifier
         let id: TopicID?
-        let partitions: [Int32]
+        var partitions: [Int32]
         var error = ErrorCode.none
 
         func makeEntry(_ found: [PartitionKey: ShareGroupOffset]) -> Topic {

@@ -38,7 +38,7 @@ enum AlterShareGroupOffsetsHandler {
             errorCode: codes.topLevel, errorMessage: codes.message)
         guard codes.topLevel == .none else { return response }
         var index = 0
-        response.responses = wire.topics.map { topic in
+        let topics = wire.topics.map { topic in
             AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic(
                 topicName: topic.topicName,
                 topicID: (image.topicID(named: topic.topicName) ?? .zero).uuid,
@@ -47,6 +47,8 @@ enum AlterShareGroupOffsetsHandler {
                     return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
                 })
         }
+        let unknown = topics.filter { !image.hasTopic(of: $0) && !$0.partitions.isEmpty }
+        response.responses = (unknown + topics.filter(image.hasTopic)).mergedByTopic
         return response
     }
 }

@@ -35,7 +35,8 @@ enum DeleteShareGroupOffsetsHandler {
         var response = DeleteShareGroupOffsetsResponse(
             errorCode: codes.topLevel, errorMessage: codes.message)
         guard codes.topLevel == .none else { return response }
-        response.responses = wire.topics.enumerated().map { index, topic in
+        typealias Topic = DeleteShareGroupOffsetsResponse.DeleteShareGroupOffsetsResponseTopic
+        let topics = wire.topics.enumerated().map { index, topic -> Topic in
             let id = image.topicID(named: topic.topicName)
             let hasNoOffsets = id != nil && codes[index] == .unknownTopicOrPartition
             return .init(
@@ -43,6 +44,10 @@ enum DeleteShareGroupOffsetsHandler {
                 errorCode: codes[index],
                 errorMessage: hasNoOffsets ? "There is no offset information to delete." : nil)
         }
+        // As in Kafka, a repeated topic has one result if its state is deleted, and one for each entry otherwise.
+        response.responses =
+            topics.filter { $0.errorCode == .unknownTopicOrPartition }
+            + topics.filter { $0.errorCode != .unknownTopicOrPartition }.lastOfEach(\.topicName)
         return response
     }
 }

@@ -37,19 +37,17 @@ extension AuthorizationGate {
         .offsetDelete: group(
             OffsetDeleteRequest.self, .delete, \.groupID, \.errorCode
         ).then(
-            .perEntry(
-                OffsetDeleteRequest.self, \.topics, \.topics,
-                unless: { $0.errorCode != ErrorCode.none },
-                allowIf: { $2.authorize(.read, .topic, $0.name) },
-                else: { topic in
-                    .init(
-                        name: topic.name,
-                        partitions: topic.partitions.map {
-                            .init(
-                                partitionIndex: $0.partitionIndex,
-                                errorCode: .topicAuthorizationFailed)
-                        })
-                })),
+            .checking(OffsetDeleteRequest.self) { request, _, access in
+                let denied = request.topics.extractDenied {
+                    access.authorize(.read, .topic, $0.name)
+                }
+                guard !denied.isEmpty else { return .allowed }
+                return .partiallyDenied { response in
+                    guard response.errorCode == .none else { return }
+                    response.topics =
+                        (denied.map { .init(denying: $0) } + response.topics).mergedByTopic
+                }
+            }),
         .offsetCommit: .checking(OffsetCommitRequest.self) { request, scope, access in
             guard access.authorize(.read, .group, request.groupID) else {
                 return .denied(
@@ -60,7 +58,9 @@ extension AuthorizationGate {
             }
             guard !denied.isEmpty else { return .allowed }
             return .partiallyDenied { response in
-                response.topics += denied.map { .init($0, .topicAuthorizationFailed) }
+                response.topics =
+                    (denied.map { .init($0, .topicAuthorizationFailed) } + response.topics)
+                    .mergedByTopic
             }
         },
         .offsetFetch: .checking(OffsetFetchRequest.self, authorizeOffsetFetch),
@@ -174,6 +174,16 @@ extension OffsetCommitResponse.OffsetCommitResponseTopic {
             name: topic.name, topicID: topic.topicID,
             partitions: topic.partitions.map {
                 .init(partitionIndex: $0.partitionIndex, errorCode: error)
+            })
+    }
+}
+
+extension OffsetDeleteResponse.OffsetDeleteResponseTopic {
+    fileprivate init(denying topic: OffsetDeleteRequest.OffsetDeleteRequestTopic) {
+        self.init(
+            name: topic.name,
+            partitions: topic.partitions.map {
+                .init(partitionIndex: $0.partitionIndex, errorCode: .topicAuthorizationFailed)
             })
     }
 }

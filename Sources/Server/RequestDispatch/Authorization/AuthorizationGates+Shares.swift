@@ -19,19 +19,18 @@ extension AuthorizationGate {
         .alterShareGroupOffsets: group(
             AlterShareGroupOffsetsRequest.self, .read, \.groupID, \.errorCode
         ).then(
-            .perEntry(
-                AlterShareGroupOffsetsRequest.self, \.topics, \.responses,
-                unless: { $0.errorCode != ErrorCode.none },
-                allowIf: { $2.authorize(.read, .topic, $0.topicName) },
-                else: { topic in
-                    .init(
-                        topicName: topic.topicName,
-                        partitions: topic.partitions.map {
-                            .init(
-                                partitionIndex: $0.partitionIndex,
-                                errorCode: .topicAuthorizationFailed)
-                        })
-                })),
+            .checking(AlterShareGroupOffsetsRequest.self) { request, _, access in
+                let denied = request.topics.extractDenied {
+                    access.authorize(.read, .topic, $0.topicName)
+                }
+                .filter { !$0.partitions.isEmpty }
+                guard !denied.isEmpty else { return .allowed }
+                return .partiallyDenied { response in
+                    guard response.errorCode == .none else { return }
+                    response.responses =
+                        (denied.map { .init(denying: $0) } + response.responses).mergedByTopic
+                }
+            }),
         .deleteShareGroupOffsets: group(
             DeleteShareGroupOffsetsRequest.self, .delete, \.groupID, \.errorCode
         ).then(
@@ -54,5 +53,17 @@ extension AuthorizationGate {
         if topics.allSatisfy({ access.authorize(.describe, .topic, $0) }) { return .allowed }
         let isValid = shareMemberIDLengths.contains(request.memberID.utf8.count)
         return .denied(.init(errorCode: isValid ? .topicAuthorizationFailed : .invalidRequest))
+    }
+}
+
+extension AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic {
+    fileprivate init(
+        denying topic: AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic
+    ) {
+        self.init(
+            topicName: topic.topicName,
+            partitions: topic.partitions.map {
+                .init(partitionIndex: $0.partitionIndex, errorCode: .topicAuthorizationFailed)
+            })
     }
 }

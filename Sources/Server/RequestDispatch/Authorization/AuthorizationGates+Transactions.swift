@@ -1,3 +1,4 @@
+internal import Metadata
 internal import Model
 internal import RequestPipeline
 internal import ServerCore
@@ -65,7 +66,9 @@ extension AuthorizationGate {
             }
             guard !denied.isEmpty else { return .allowed }
             return .partiallyDenied { response in
-                response.topics += denied.map { .init($0, .topicAuthorizationFailed) }
+                response.topics =
+                    (denied.map { .init($0, .topicAuthorizationFailed) } + response.topics)
+                    .mergedByTopic
             }
         },
         .describeTransactions: .perEntry(
@@ -87,28 +90,36 @@ extension AuthorizationGate {
                 ? .allowed : .denied(.init(errorCode: .clusterAuthorizationFailed))
         }
         typealias Topic = AddPartitionsToTxnResponse.AddPartitionsToTxnTopicResult
-        func deny(_ error: (Identifier) -> ErrorCode) -> AuthorizationResult<
-            AddPartitionsToTxnResponse
-        > {
-            let topics = request.v3AndBelowTopics.map { topic in
-                let code = error(topic.name).rawValue
-                return Topic(
+        let topics = request.v3AndBelowTopics
+        func results(_ error: (TopicPartition) -> ErrorCode) -> [Topic] {
+            topics.map { topic in
+                Topic(
                     name: topic.name,
                     resultsByPartition: topic.partitions.map {
-                        .init(partitionIndex: $0, partitionErrorCode: code)
+                        let code = error(TopicPartition(topic.name, $0))
+                        return .init(partitionIndex: $0, partitionErrorCode: code.rawValue)
                     })
             }
-            return .denied(.init(resultsByTopicV3AndBelow: topics))
         }
         guard access.authorize(.write, .transactionalID, request.v3AndBelowTransactionalID) else {
-            return deny { _ in .transactionalIdAuthorizationFailed }
+            return .denied(
+                .init(
+                    resultsByTopicV3AndBelow: results { _ in .transactionalIdAuthorizationFailed }))
         }
+        let names = topics.filter { !$0.partitions.isEmpty }.map(\.name)
         let denied = Set(
-            request.v3AndBelowTopics.map(\.name).filter { !access.authorize(.write, .topic, $0) })
+            names.filter { InternalTopics.contains($0) || !access.authorize(.write, .topic, $0) })
         guard !denied.isEmpty else { return .allowed }
-        return deny {
-            denied.contains($0) ? .topicAuthorizationFailed : .operationNotAttempted
+        let errors = results { partition in
+            if denied.contains(partition.topic) { return .topicAuthorizationFailed }
+            let topic = scope.shard.context.image.topic(named: partition.topic)
+            return topic?.partition(partition.partition) == nil
+                ? .unknownTopicOrPartition : .operationNotAttempted
         }
+        return .denied(
+            .init(
+                resultsByTopicV3AndBelow: errors.partitionMap(
+                    \.name, \.resultsByPartition, \.partitionIndex)))
     }
 }
 
