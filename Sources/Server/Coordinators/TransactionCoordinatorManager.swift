@@ -1,12 +1,10 @@
 internal import Configuration
-internal import Health
 internal import Metadata
 package import Model
 internal import Ports
 internal import Replicas
 internal import ServerCore
 package import Transactions
-internal import WireMessages
 
 /// The transaction components of one loop: the coordinators of the `__transaction_state` partitions that it leads,
 /// their marker sender, and the routing of requests to the coordinator of any transactional ID.
@@ -16,13 +14,13 @@ package final class TransactionCoordinatorManager {
     private(set) var coordinators: [PartitionKey: TransactionCoordinator] = [:]
     let metrics: TransactionMetrics
     let markers: TransactionMarkerSender
-    private let channels: BrokerChannels
+    private let verifications: AddPartitionsToTxnSender
 
     init(_ coordinatorManager: CoordinatorManager) {
         self.coordinatorManager = coordinatorManager
         metrics = TransactionMetrics(registry: coordinatorManager.context.node.metrics)
         markers = TransactionMarkerSender(coordinatorManager)
-        channels = BrokerChannels(coordinatorManager.context, for: "transactions")
+        verifications = AddPartitionsToTxnSender(coordinatorManager.context)
     }
 
     var settings: TransactionSettings {
@@ -59,7 +57,7 @@ package final class TransactionCoordinatorManager {
 
     /// Updates the connections to a broker whose registration has changed.
     func brokerChanged(_ id: BrokerID) {
-        channels.brokerChanged(id)
+        verifications.brokerChanged(id)
         markers.brokerChanged(id)
     }
 
@@ -86,22 +84,8 @@ package final class TransactionCoordinatorManager {
             ) { codes in
                 home.run { done in done(codes[0]) }
             }
-        } else if let channel = channels.channel(to: leader) {
-            channel.send(
-                AddPartitionsToTxnRequest(request, verifyOnly: verifyOnly), versions: 4...5,
-                timeout: context.brokerSettings.duration("request.timeout.ms")
-            ) { [health = context.node.health, loop = context.loop] result in
-                if case .failure = result {
-                    let cause =
-                        "AddPartitionsToTxn does not reach the coordinator on broker \(leader.rawValue)"
-                    health.withRequestFailures {
-                        $0.recordCoordinatorFailure(cause: cause, at: loop.now)
-                    }
-                }
-                done(result.code)
-            }
         } else {
-            done(.coordinatorNotAvailable)
+            verifications.send(request, verifyOnly: verifyOnly, to: leader, done)
         }
     }
 }
@@ -134,32 +118,5 @@ extension CoordinatorManager {
                     : stateMachine.addPartitions(request, ticket, time: time)
             }
         }
-    }
-}
-
-extension AddPartitionsToTxnRequest {
-    /// Creates the request that a partition leader sends to the transaction coordinator.
-    fileprivate init(_ request: AddPartitionsParams, verifyOnly: Bool) {
-        self.init()
-        transactions = [
-            AddPartitionsToTxnTransaction(
-                transactionalID: request.id, producerID: request.producer.id.rawValue,
-                producerEpoch: request.producer.epoch, verifyOnly: verifyOnly,
-                topics: request.partitions.byTopic.map { name, partitions in
-                    AddPartitionsToTxnTopic(name: name, partitions: partitions)
-                })
-        ]
-    }
-}
-
-extension Result<AddPartitionsToTxnResponse, PeerError> {
-    /// The error code for the single partition in the request.
-    fileprivate var code: ErrorCode {
-        guard case .success(let response) = self else { return .networkException }
-        guard response.errorCode == .none else { return response.errorCode }
-        let partitionResult = response.resultsByTransaction.first?.topicResults.first?
-            .resultsByPartition.first
-        return partitionResult.map { ErrorCode(rawValue: $0.partitionErrorCode) }
-            ?? .unknownServerError
     }
 }

@@ -1,5 +1,6 @@
 """Tests the guarantees of `transaction.version` 2 (KIP-890) with requests encoded by kafka-python's message schemas."""
 
+import re
 import select
 import time
 
@@ -10,7 +11,7 @@ import kafka.protocol.producer as producing
 from kafka.record.memory_records import MemoryRecordsBuilder
 
 from support.clients.group_case import GroupCase
-from support.clients.raw_client import RawClient
+from support.clients.raw_client import RawClient, produce_fields
 from support.clients.request_specs import NO_TOPIC_ID, RequestSpec
 
 NONE, NOT_LEADER, LOADING, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS = 0, 6, 14, 16, 19
@@ -160,6 +161,29 @@ class TransactionProtocol(GroupCase):
             self.assertEqual(self.produce(b"%d-b" % turn), NONE)
             self.assertEqual(self.end(commit), NONE)
         self.assertEqual(self.read(4), [b"0-a", b"0-b", b"2-a", b"2-b"])
+
+    def test_a_leader_adds_all_partitions_of_a_produce_request_with_few_requests(self):
+        def requests():
+            pattern = r'kafka_network_requestmetrics_requests_total\{.*request="AddPartitionsToTxn".*\} (\d+)'
+            return sum(map(int, re.findall(pattern, self.cluster.nodes[coordinator].metrics())))
+
+        self.begin()
+        coordinator, count = self.coordinator(), 40
+        leader = next(node for node in self.cluster.nodes if node != coordinator)
+        self.name += "-wide"
+        data = self.one_record(b"value").make(12).topic_data[0].partition_data[0].records
+        with RawClient(self.cluster.port(leader)) as client:
+            replicas = [{"PartitionIndex": index, "BrokerIds": [leader]} for index in range(count)]
+            topic = {"Name": self.name, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": replicas}
+            client.call("CreateTopics", 7, TimeoutMs=30_000, Topics=[topic])
+            self.until(lambda: self.has_topic(leader) and self.has_topic(coordinator), "both nodes have the topic")
+            before = requests()
+            fields = produce_fields(self.name, [(index, data) for index in range(count)])
+            (topic,) = client.call("Produce", 12, TransactionalId=self.transaction, **fields)["Responses"]
+        self.assertEqual([each["ErrorCode"] for each in topic["PartitionResponses"]], count * [NONE])
+        self.until(lambda: requests() > before, "the coordinator has counted the requests")
+        self.assertLessEqual(requests() - before, count // 4)
+        self.assertEqual(self.end(), NONE)
 
     def test_late_produce_with_an_old_epoch_does_not_join_the_next_transaction(self):
         self.begin()
