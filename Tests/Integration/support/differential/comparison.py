@@ -99,6 +99,27 @@ def is_stuck_after_fencing_marker(history, index, kafka, observations):
     return is_stuck and any(map(is_fencing, history.steps[:index], kafka))
 
 
+def is_group_of_failed_commit(difference):
+    """Returns true if only one system shows a simple group after an offset commit in which every partition has failed.
+
+    Both systems show such a group after the next write of its coordinator, which can belong to any other history.
+    """
+    if difference.api == "ListGroups":
+        shown = [each for each in (difference.kafka, difference.martlet) if each != ABSENT]
+        is_shown = len(shown) == 1 and isinstance(shown[0], dict) and shown[0].get("ProtocolType") == ""
+    elif difference.api == "DescribeGroups" and len(difference.path) > 3:
+        is_shown = {difference.ancestor(side, 3)["GroupState"] for side in (0, 1)} == {"Dead", "Empty"}
+    else:
+        return False
+
+    def commits_to_group(step):
+        return step.api.endswith("OffsetCommit") and f"[{step.fields['GroupId']}]" in difference.path
+
+    responses = permitted.earlier_responses(difference, commits_to_group)
+    codes = [code for each in responses for name, code in schemas.walk(each) if name == "ErrorCode"]
+    return is_shown and bool(responses) and all(codes)
+
+
 def first_difference(history, kafka, martlet, tally=None):
     """Returns the first difference between two transcripts that is not permitted, or None.
 
@@ -114,6 +135,8 @@ def first_difference(history, kafka, martlet, tally=None):
             unequal = [(("Failure",), *failures)]
         for path, *values in unequal:
             difference = Difference(history, index, path, *values, observations, tuple(kafka[:index]))
+            if is_group_of_failed_commit(difference):
+                continue
             entry = permitted.entry_for(difference)
             if entry is None:
                 return difference

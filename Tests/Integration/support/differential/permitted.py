@@ -168,18 +168,6 @@ def changes_topology_of_empty_group(difference):
     )
 
 
-def is_grouped_differently(difference):
-    """Returns true if only one response has an entry for a repeated element, or for a topic without partitions."""
-    is_entry = difference.path[-1].startswith("[") and ABSENT in (difference.kafka, difference.martlet)
-    # The key of a repeated element ends with a plus sign.
-    is_entry |= any(key.endswith("+") for key in difference.path) and difference.api != "Fetch"
-    is_irregular = has_repeated_element(difference) or [] in values_of(difference, "Partitions")
-    if difference.api == "Fetch":
-        topics = (key for each in difference.observations for key in each["Response"]["Responses"])
-        return is_entry and any(key.endswith("+") for key in topics)
-    return difference.api in IRREGULARLY_GROUPED and is_entry and is_irregular
-
-
 def is_epoch_after_reset(difference):
     is_epoch = difference.field in ("MemberEpoch", "GroupEpoch", "AssignmentEpoch") and difference.api.startswith(
         "Share"
@@ -233,23 +221,6 @@ def is_stable_offset_below_log_start(difference):
     return 0 <= difference.kafka < start == difference.martlet
 
 
-def shows_group_of_failed_commit(difference):
-    """Returns true if only Martlet shows a simple group after an offset commit in which every partition has failed."""
-    if difference.api == "ListGroups":
-        is_shown = difference.kafka == ABSENT and difference.martlet["ProtocolType"] == ""
-    elif difference.api == "DescribeGroups" and len(difference.path) > 3:
-        is_shown = [difference.ancestor(side, 3)["GroupState"] for side in (0, 1)] == ["Dead", "Empty"]
-    else:
-        return False
-
-    def commits_to_group(step):
-        return step.api.endswith("OffsetCommit") and f"[{step.fields['GroupId']}]" in difference.path
-
-    responses = earlier_responses(difference, commits_to_group)
-    codes = [code for each in responses for name, code in schemas.walk(each) if name == "ErrorCode"]
-    return is_shown and bool(responses) and all(codes)
-
-
 def fails_sync_of_removed_member(difference):
     """Returns true if only Martlet responds to the held SyncGroup request of a member that the step has removed."""
     if difference.api != "SyncGroup" or len(difference.path) > 1 or difference.kafka != ABSENT:
@@ -295,13 +266,6 @@ def follows_fault_in_static_rebalance(difference):
     return False
 
 
-def is_telemetry_on_second_connection(difference):
-    def is_on_other_connection(step):
-        return "Telemetry" in step.api and step.is_restricted != difference.step.is_restricted
-
-    return "Telemetry" in difference.api and follows(difference, is_on_other_connection)
-
-
 def is_throttled_after_abandoned_request(difference):
     """Returns true if only Kafka throttles a client that has closed its first connection during a held request.
 
@@ -319,11 +283,6 @@ def is_throttled_after_abandoned_request(difference):
     return False
 
 
-# Kafka merges the entries of these responses only if another entry has failed, or only the entries of known topics.
-IRREGULARLY_GROUPED = (
-    *("OffsetCommit", "TxnOffsetCommit", "OffsetDelete", "AddPartitionsToTxn", "AlterShareGroupOffsets"),
-    *("DescribeShareGroupOffsets", "DeleteShareGroupOffsets"),
-)
 # After Kafka's exception in one of the first APIs, both systems still have the same state.
 THROWING_WITHOUT_EFFECT = ("Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "DescribeTopicPartitions")
 THROWING_WITHOUT_EFFECT += ("WriteTxnMarkers", "CreateDelegationToken", "Metadata")
@@ -337,8 +296,7 @@ UNHANDLED_EXCEPTION = "A request at which Kafka throws an unhandled exception"
 
 # MARK: The table
 
-# Each of these differences serves a guarantee, a measured gain or a limit, is Kafka's behaviour in a later release, or
-# is a case in which Kafka's result is an accident.
+# Each of these differences serves a guarantee, a measured gain or a limit, or is Kafka's behaviour in a later release.
 PERMITTED = (
     Entry("Advertised API versions, feature levels and config names", is_addition),
     Entry(
@@ -392,11 +350,6 @@ PERMITTED = (
         is_rejected_for_earlier_sequence,
         Scope.HISTORY,
     ),
-    Entry(
-        "The grouping of results for a repeated topic, or for a topic without partitions",
-        is_grouped_differently,
-        Scope.STEP,
-    ),
     Entry("A transactional Produce request with an invalid `acks`", has_invalid_acks_in_transaction, Scope.HISTORY),
     Entry(
         "A member with a changed topology that joins a streams group without members",
@@ -404,7 +357,6 @@ PERMITTED = (
         Scope.HISTORY,
     ),
     Entry("A waiting SyncGroup request of a member that LeaveGroup removes", fails_sync_of_removed_member),
-    Entry("A group whose offset commits have all failed", shows_group_of_failed_commit),
     Entry("A JoinGroup request that lists a protocol twice", follows_repeated_protocol, Scope.HISTORY),
     Entry(
         "A topic that the principal may not describe",
@@ -419,14 +371,6 @@ PERMITTED = (
         "The size of a throttled redelivery after the last share session was closed",
         is_throttled_redelivery,
         Scope.HISTORY,
-    ),
-    Entry(
-        "A DescribeTopicPartitions cursor near the largest partition number",
-        lambda d: any(
-            name == "NextCursor" and each and each["PartitionIndex"] < 0
-            for name, each in schemas.walk(d.observations[0])
-        ),
-        Scope.STEP,
     ),
     Entry("A static member that restarts during a rebalance", follows_fault_in_static_rebalance, Scope.HISTORY),
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
@@ -454,11 +398,7 @@ PERMITTED = (
         "Metrics that clients push (KIP-714)",
         lambda d: d.field == "DeltaTemporality" or (d.api == "PushTelemetry" and d.is_error(INVALID_RECORD)),
     ),
-    Entry(
-        "A client instance that uses a second connection for its metrics",
-        lambda d: is_telemetry_on_second_connection(d) or is_throttled_after_abandoned_request(d),
-        Scope.STEP,
-    ),
+    Entry("Several requests on one connection", is_throttled_after_abandoned_request, Scope.STEP),
 )
 
 
