@@ -27,7 +27,7 @@ struct AssignableStreamsMember: Equatable, Sendable {
 struct StickyTaskAssignor {
     /// A Kafka Streams process, whose stream threads are members of the group.
     private struct Process {
-        let tags: [Identifier: Identifier]
+        var tags: [Identifier: Identifier] = [:]
         var members: [Int] = []
         var taskCount = 0
 
@@ -35,6 +35,7 @@ struct StickyTaskAssignor {
     }
 
     private let members: [AssignableStreamsMember]
+    /// The processes, sorted by process ID.
     private var processes: [Process] = []
     /// The index in `processes` of each member's process.
     private var processIndex: [Int] = []
@@ -53,13 +54,12 @@ struct StickyTaskAssignor {
         self.members = members
         assignments = Array(repeating: StreamsTasks(), count: members.count)
         counts = Array(repeating: 0, count: members.count)
-        var known: [Identifier: Int] = [:]
+        let processIDs = Set(members.map(\.processID)).sorted()
+        let indexes = Dictionary(uniqueKeysWithValues: zip(processIDs, processIDs.indices))
+        processes = processIDs.map { _ in Process() }
         for (index, member) in members.enumerated() {
-            let process = known[member.processID] ?? processes.count
-            if process == processes.count {
-                known[member.processID] = process
-                processes.append(Process(tags: member.tags))
-            }
+            let process = indexes[member.processID, default: 0]
+            if processes[process].members.isEmpty { processes[process].tags = member.tags }
             processes[process].members.append(index)
             processIndex.append(process)
             for task in member.current.active { owners[task] = index }
@@ -160,12 +160,12 @@ struct StickyTaskAssignor {
         taskProcesses[task, default: []].append(processIndex[member])
     }
 
+    /// Returns the member with the fewest tasks. As in Kafka, the process breaks a tie before the member ID does.
     private func leastLoadedMember(of some: [Int]) -> Int? {
-        some.min {
-            (counts[$0], processes[processIndex[$0]].load, $0) < (
-                counts[$1], processes[processIndex[$1]].load, $1
-            )
+        func rank(_ member: Int) -> (Int, Double, Int, Int) {
+            (counts[member], processes[processIndex[member]].load, processIndex[member], member)
         }
+        return some.min { rank($0) < rank($1) }
     }
 
     // MARK: Standbys
