@@ -48,10 +48,14 @@ extension GroupCoordinatorShard {
                 let createsGroup =
                     !shard.shares.has(id)
                     && topics.contains { shard.image.topicID(named: $0.topic) != nil }
-                let record = ShareGroupRecordFactory.statePartitionMetadataRecord(id, group.states)
+                let records = [
+                    ShareGroupRecordFactory.groupEpochRecord(
+                        id, epoch: group.epoch, hash: group.hash(of: shard.image)),
+                    ShareGroupRecordFactory.statePartitionMetadataRecord(id, group.states),
+                ]
                 context.reply(
                     ticket, .offsets(parts.map { $0.error([:]) }),
-                    afterWriting: createsGroup ? [.share(record)] : [])
+                    afterWriting: createsGroup ? records.map { .share($0) } : [])
                 return
             }
             let partitions = PartitionSet(starts.keys.map { ($0.topicID, [$0.partition]) })

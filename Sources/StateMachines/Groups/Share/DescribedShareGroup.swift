@@ -20,7 +20,8 @@ public struct DescribedShareGroup: Equatable, Sendable {
     init(_ group: ShareGroup) {
         state = group.state
         epoch = group.epoch
-        targetEpoch = group.targetEpoch
+        // In Kafka, the assignment epoch of a group is 1 until its first target assignment.
+        targetEpoch = max(group.targetEpoch, 1)
         members = group.sortedMembers.map { member in
             Member(
                 id: member.id, rackID: member.rackID, epoch: member.epoch, client: member.client,
