@@ -128,7 +128,8 @@ extension SharePartitionDriver {
                 return nil
             }
             records += more
-            guard isIntact else { return records }
+            // As in Kafka, the records of a response come from one read, which ends with its segment.
+            guard isIntact, claim.count == 0 else { return records }
         }
         return records
     }
