@@ -193,6 +193,24 @@ def lists_unneeded_aborted_transactions(difference):
     return needed(0) == needed(1)
 
 
+def fills_space_of_partial_batch(difference):
+    """Returns true if only Martlet returns a batch, because another partition of Kafka's response has used the bytes.
+
+    The other partition has more records than the response, so Kafka has cut them at the limit of the request.
+    """
+    if (difference.api, difference.field, difference.kafka) != ("Fetch", "Records", ABSENT):
+        return False
+
+    def is_cut(partition):
+        ends = [each["BaseOffset"] + each["LastOffsetDelta"] + 1 for each in (partition["Records"] or {}).values()]
+        return bool(ends) and max(ends) < partition["HighWatermark"]
+
+    own = difference.ancestor(0, len(difference.path) - 2)
+    topics = difference.observations[0]["Response"]["Responses"].values()
+    others = (each for topic in topics for each in topic["Partitions"].values() if each is not own)
+    return difference.step.fields.get("MaxBytes", 1 << 20) < 1 << 20 and any(map(is_cut, others))
+
+
 def is_assignment_after_downgrade(difference):
     """Returns true if an assignment differs after a member has left a group that also has had a classic member."""
     return (
@@ -373,6 +391,7 @@ PERMITTED = (
         Scope.HISTORY,
     ),
     Entry("A static member that restarts during a rebalance", follows_fault_in_static_rebalance, Scope.HISTORY),
+    Entry("The records of a partition in a Fetch response", fills_space_of_partial_batch),
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
     Entry("The assignments after a consumer group's downgrade", is_assignment_after_downgrade, Scope.HISTORY),
     Entry("ListOffsets for the largest timestamp, if DeleteRecords has removed that record", finds_deleted_record),
