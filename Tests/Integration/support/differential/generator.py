@@ -1,6 +1,7 @@
 """Turns a seed into a history."""
 
 import dataclasses
+import functools
 import random
 
 from support.differential import fields
@@ -9,6 +10,7 @@ from support.differential.history import FAILOVERS, RESTARTS, STEADY, USER, Cons
 from support.differential.log_scenarios import Cleanups, Producers, Transactions
 from support.differential.scenario import Block, Scenario
 from support.differential.settling_scenarios import Assignments, ClassicSessionTimeout, TransactionTimeout
+from support.settings import cases
 
 LOG_SCENARIOS = (Producers, Transactions, Cleanups)
 GROUP_SCENARIOS = (ClassicGroup, ConsumerGroup, ConsumerGroup, ShareGroup, StreamsGroup)
@@ -24,6 +26,15 @@ LOSS_RATE, UNUSUAL_RATE, DISCONNECT_RATE, MISROUTING_RATE = 0.15, 0.06, 0.03, 0.
 def profile_of(seed):
     """Of ten consecutive seeds, one has three nodes, and one has a single node that restarts."""
     return {0: FAILOVERS, 5: RESTARTS}.get(seed % 10, STEADY)
+
+
+@functools.cache
+def invalid_cluster_defaults():
+    """Returns the recorded cases with a number beyond the range of a broker setting that is dynamic."""
+    verdicts = {case: verdict for case, verdict in cases.load().items() if case.scope == "cluster" and not case.given}
+    dynamic = {case.name for case, verdict in verdicts.items() if verdict == cases.ACCEPTED}
+    invalid = (case for case, verdict in verdicts.items() if verdict != cases.ACCEPTED and case.name in dynamic)
+    return sorted(case for case in invalid if case.value.removeprefix("-").isdigit())
 
 
 def generate(seed):
@@ -67,6 +78,7 @@ class Generator(Scenario):
         steps = [create_topics, *self.create_acls(), *self.with_faults(blocks), *self.final_state()]
         if self.chance(0.4):
             steps += self.rng.choice(SETTLING_SCENARIOS)(self.rng, self.partition_counts).steps()
+        steps += map(self.validate_cluster_default, self.rng.sample(invalid_cluster_defaults(), 2))
         return History(self.seed, self.profile, tuple(steps))
 
     def interleave(self, sources):
@@ -98,6 +110,13 @@ class Generator(Scenario):
             for _ in range(self.rng.randint(3, 16))
         ]
         return [self.request("admin", "CreateAcls", Creations=creations)] if self.has_acls else []
+
+    def validate_cluster_default(self, case):
+        """Returns a request that only validates the config, because a stored value would affect all histories."""
+        broker = 4
+        configs = [{"Name": case.name, "ConfigOperation": 0, "Value": case.value}]
+        resources = [{"ResourceType": broker, "ResourceName": "", "Configs": configs}]
+        return self.request("admin", "IncrementalAlterConfigs", Resources=resources, ValidateOnly=True)
 
     def restrict(self, request):
         return dataclasses.replace(request, is_restricted=self.has_acls and self.chance(0.5))

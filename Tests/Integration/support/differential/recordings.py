@@ -12,7 +12,8 @@ PATH = os.path.join(ROOT, "Tests", "Integration", "Differential", "kafka_transcr
 RECORD_COMMAND = "make interop KAFKA_HOME=DIRECTORY TESTS=record_transcripts"
 # After the first 30 seeds come further seeds with restarts, and seeds that have found a difference. The seeds 10, 30
 # and 80 show whether compaction leaves empty batches. The seeds 74, 80 and 93 lose the response to a revocation.
-SEEDS = (*range(1, 31), 35, 45, 47, 49, 55, 60, 62, 73, 74, 80, 93, 99, 128)
+# The seed 91 tries `log.roll.ms=-1` as a cluster default.
+SEEDS = (*range(1, 31), 35, 45, 47, 49, 55, 60, 62, 73, 74, 80, 91, 93, 99, 128)
 
 
 def save(kafka_version, pairs):

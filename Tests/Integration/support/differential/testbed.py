@@ -67,6 +67,9 @@ SETTINGS = {
     # With one thread of each kind, Kafka handles the requests of different connections in the order of their arrival.
     "num.network.threads": 1,
     "num.io.threads": 1,
+    # The range of a dynamic config can depend on these settings, which the tests lower for Kafka.
+    "background.threads": 2,
+    "log.cleaner.dedupe.buffer.size": 2 << 20,
     # DescribeConfigs shows these settings, so both systems need them in their files.
     "log.index.size.max.bytes": 1 << 16,
     "min.insync.replicas": 1,
