@@ -47,6 +47,24 @@ class ContainerScripts(unittest.TestCase):
         self.assertIn("Timed out after 1 s", self.shell(command).stderr)
         self.assertIn("usage", self.shell("wait-for-port --state free 1").stderr)
 
+    @unittest.skipUnless(os.geteuid() == 0, "a PID namespace needs root")
+    def test_the_health_check_finds_a_node_that_runs_under_qemu(self):
+        """`cat` has the command line of the process. Without an HTTP listener, a running node counts as healthy."""
+        for command_line, output in (
+            ("/usr/bin/qemu-aarch64 /image/martlet server-start", "healthy"),
+            ("/usr/libexec/qemu-binfmt/aarch64-binfmt-P /image/martlet martlet server-start", "healthy"),
+            ("/usr/bin/qemu-aarch64 /image/martlet martlet dump-log", "the node has not started"),
+        ):
+            done = self.shell(f"""
+                echo http.listener= > file
+                KAFKA_LISTENERS=PLAINTEXT://:9092 unshare --pid --fork --mount-proc bash -ec '
+                    mount -t tmpfs none /dev/shm
+                    set -- {command_line}
+                    exec 3< <(sleep 60 | (exec -a "$1" cat "${{@:2}}" "$PWD/file" - 2>/dev/null))
+                    grep -qx http.listener= <&3
+                    healthcheck && echo healthy'""")
+            self.assertIn(output, done.stdout, (command_line, done.stderr))
+
     def test_the_images_default_file_can_format_a_standalone_node(self):
         path = os.path.join(self.directory, "server.properties")
         with open(os.path.join(SCRIPTS, "server.properties")) as source, open(path, "w") as file:
