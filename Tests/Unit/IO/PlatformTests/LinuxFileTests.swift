@@ -11,6 +11,8 @@ import Testing
 struct LinuxFileTests {
     let directory = TemporaryDirectory()
     var files: LinuxFileSystem { directory.files }
+    /// The page size in bytes, which is 4, 16 or 64 KiB on arm64.
+    let page = sysconf(Int32(_SC_PAGESIZE))
 
     private func make(_ name: String = "a.log") throws -> any File {
         try files.open(directory.path(name), .create)
@@ -100,16 +102,19 @@ struct LinuxFileTests {
         defer { close(raw) }
         #expect(martlet_is_mapped(raw, 0, 1 << 20) == 0)
         #expect(martlet_is_mapped(raw, 0, 1 << 20) == 0, "the check must not load pages")
-        _ = try file.read(at: 5_000, count: 10_000)
-        for range in [5_000..<15_000, 4_096..<16_384, 4_095..<5_000, 16_383..<16_385] {
+        let (start, end) = (page + 1_000, 4 * page - 1_000)
+        _ = try file.read(at: Int64(start), count: end - start)
+        let cached = page..<4 * page
+        for range in [start..<end, cached, page - 1..<start, 4 * page - 1..<4 * page + 1] {
             let (offset, count) = (Int64(range.lowerBound), Int64(range.count))
-            let isRead: Int32 = (4_096..<16_384).contains(range) ? 1 : 0
+            let isRead: Int32 = cached.contains(range) ? 1 : 0
             #expect(martlet_is_cached(raw, offset, count) == isRead)
             #expect(martlet_is_mapped(raw, offset, count) == isRead)
         }
         // Use more pages than a single system call reports on.
-        try file.write([SharedBytes([UInt8](repeating: 5, count: 5 << 20))], at: 0)
-        #expect(martlet_is_mapped(raw, 1, (5 << 20) - 1) == 1)
+        let size = 1_280 * page
+        try file.write([SharedBytes([UInt8](repeating: 5, count: size))], at: 0)
+        #expect(martlet_is_mapped(raw, 1, Int64(size - 1)) == 1)
     }
 
     /// Creates a 1 MiB file with `trackUnverifiedReads` enabled and evicts it from the page cache.
@@ -128,11 +133,12 @@ struct LinuxFileTests {
         throws
     {
         let file = try makeCold()
-        #expect(try file.read(at: 4096, count: 4096).count == 4096)
-        file.markVerified(4096..<8192)
-        #expect(file.isResident(at: 4096, count: 4096))
-        #expect(!file.isResident(at: 0, count: 4096))
-        #expect(!file.isResident(at: 8192, count: 4096))
+        let second = Int64(page)..<Int64(2 * page)
+        #expect(try file.read(at: second.lowerBound, count: page).count == page)
+        file.markVerified(second)
+        #expect(file.isResident(at: second.lowerBound, count: page))
+        #expect(!file.isResident(at: 0, count: page))
+        #expect(!file.isResident(at: second.upperBound, count: page))
     }
 
     @Test func `file data read from disk is not reported as cached until it is marked as verified`()
