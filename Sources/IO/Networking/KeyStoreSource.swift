@@ -95,7 +95,11 @@ struct KeyStoreSource {
             return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""
         }
         let place = path.map { "\(setting).location \($0)" } ?? setting
-        return TLSError(
-            "\(place): \(reason). Check the password, and that the store contains \(wanted).")
+        let remedy =
+            reason.hasSuffix("too weak") || reason.hasSuffix("too small")
+            ? "OpenSSL rejects SHA-1 signatures and short keys. Issue the certificate again, "
+                + "with SHA-256 and, for RSA, with a key of at least 2048 bits."
+            : "Check the password, and that the store contains \(wanted)."
+        return TLSError("\(place): \(reason). \(remedy)")
     }
 }

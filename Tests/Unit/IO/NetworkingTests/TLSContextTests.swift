@@ -68,6 +68,17 @@ struct TLSContextTests {
         #expect(loadError(text).contains("is in PEM format"))
     }
 
+    /// A SHA-1 signature gets the same remedy, but only some versions of OpenSSL reject that signature in a key store.
+    @Test func `a certificate with a short key is rejected with a remedy`() throws {
+        try certificates.run(
+            """
+            openssl req -x509 -newkey rsa:512 -nodes -CA ca.pem -CAkey ca.key -subj /CN=weak \
+              -keyout weak.key -out weak.crt && cat weak.key weak.crt > weak.pem
+            """)
+        let keys = TLSSettings.Store.pemFile("\(certificates.path)/weak.pem", password: nil)
+        #expect(loadError(certificates.settings(keys)).contains("Issue the certificate again"))
+    }
+
     @Test func `an inter-node certificate is rejected if the node's own trust store rejects it`()
         throws
     {
