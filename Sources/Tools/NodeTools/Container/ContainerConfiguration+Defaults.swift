@@ -158,8 +158,8 @@ extension ContainerConfiguration {
     /// The part of an error message that explains how to configure several brokers as one cluster.
     static let clusterRemedy =
         "To form one cluster, give every broker KAFKA_PROCESS_ROLES=broker,controller, its own "
-        + "KAFKA_NODE_ID, a CONTROLLER listener and the same KAFKA_CONTROLLER_QUORUM_VOTERS, as "
-        + "docker/compose.yaml does."
+        + "KAFKA_NODE_ID, the same KAFKA_CONTROLLER_QUORUM_VOTERS, and a CONTROLLER listener in "
+        + "KAFKA_LISTENERS and KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, as docker/compose.yaml does."
 
     private static let internalTopicReplicas = [
         "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
