@@ -195,9 +195,17 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectPostgres", uses: "ConnectCapture"),
         module("ConnectMySQL", uses: "ConnectCapture"),
         module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
+        module("IcebergFormat", uses: "Parquet", "SchemaFormats"),
+        module("IcebergCore", uses: "IcebergFormat"),
+        module("IcebergRecords", uses: "ConnectFormats", "ConnectorKit", "IcebergCore"),
+        module(
+            "IcebergCatalog", uses: "ConnectorKit", "IcebergFormat", "IdentityProviders",
+            "ObjectStore"),
+        module("ConnectIceberg", uses: "IcebergCatalog", "IcebergRecords"),
         module(
             "MartletConnect", uses: "ConnectDatagen", "ConnectElasticsearch", "ConnectFiles",
-            "ConnectHTTP", "ConnectMirror", "ConnectMySQL", "ConnectPostgres", for: .size),
+            "ConnectHTTP", "ConnectIceberg", "ConnectMirror", "ConnectMySQL", "ConnectPostgres",
+            for: .size),
     ],
     "Sources/Console": [
         module(
@@ -329,9 +337,14 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectElasticsearchTests"),
         tests("ConnectFilesTests"),
         tests("ConnectFormatsTests"),
+        tests("ConnectIcebergTests"),
         tests("ConnectMirrorTests"),
         tests("ConnectMySQLTests"),
         tests("ConnectVerificationTests", uses: "TestSupport"),
+        tests("IcebergCatalogTests"),
+        tests("IcebergCoreTests"),
+        tests("IcebergFormatTests"),
+        tests("IcebergRecordsTests"),
     ],
     "Tests/Unit/Backup": [tests("BackupCoreTests", uses: "BackupRuntime", "SimulatedIO")],
     "Tests/Unit/Mirror": [tests("MirrorCoreTests", uses: "Controller", "TestSupport")],

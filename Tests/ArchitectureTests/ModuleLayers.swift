@@ -181,6 +181,13 @@ enum ModuleLayers {
         "ConnectMySQL": ModuleSet(modules: ["MartletConnect"]),
         "ConnectPostgres": ModuleSet(modules: ["MartletConnect", "Tools"]),
         "ConnectMirror": ModuleSet(modules: ["MartletConnect", "Tools"]),
+        "ConnectIceberg": ModuleSet(modules: ["MartletConnect"]),
+        "IcebergCatalog": ModuleSet(modules: ["ConnectIceberg"]),
+        "IcebergRecords": ModuleSet(modules: ["ConnectIceberg"]),
+        "IcebergCore": ModuleSet(modules: ["ConnectIceberg", "IcebergRecords"]),
+        "IcebergFormat": ModuleSet(modules: [
+            "ConnectIceberg", "IcebergCatalog", "IcebergCore", "IcebergRecords",
+        ]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
         "CZlib": ModuleSet(modules: ["Compression"]),

@@ -1,0 +1,1 @@
+// The sources of IcebergFormat replace this file.

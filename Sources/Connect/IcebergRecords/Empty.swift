@@ -1,0 +1,1 @@
+// The sources of IcebergRecords replace this file.
