@@ -1,3 +1,5 @@
+package import Model
+
 /// The part of a source or sink record that transforms read and change.
 public struct ConnectRecord: Hashable, Sendable {
     /// The name of the record's topic.
@@ -79,6 +81,8 @@ public struct SinkRecord: Hashable, Sendable {
     /// A checksum of the timestamp, the key and the value of the Kafka record. Every process computes the same checksum
     /// for the same record.
     package var fingerprint: UInt64 = 0
+    /// The ID of the topic from which the record was fetched, or `.zero` if the cluster reports no topic IDs.
+    package var topicID = TopicID.zero
 
     /// Creates a sink record from a record and the position at which the worker consumed the record.
     public init(_ record: ConnectRecord, origin: SinkPartition, offset: Int64) {

@@ -15,10 +15,12 @@ public struct TaskActivity: Hashable, Sendable {
     /// For a change data capture task, the status of each captured table, which shows whether the table matches its
     /// topic.
     package var tables: [JSONValue] = []
+    /// For a sink that commits to tables in batches, the state of each table's commits (`SinkTableReport`).
+    package var sinkTables: [JSONValue] = []
 
     public init() {}
 
-    /// The JSON members `retrying`, `progress`, `warnings` and `tables`. Members without a value are omitted.
+    /// The additional JSON members of the task's status. Members without a value are omitted.
     package var members: [JSONValue.Member] {
         let progress = progress.map {
             JSONValue(fields: [
@@ -30,6 +32,7 @@ public struct TaskActivity: Hashable, Sendable {
             "retrying": retryCause.map(JSONValue.string), "progress": progress,
             "warnings": warnings.isEmpty ? nil : .array(warnings.map(JSONValue.string)),
             "tables": tables.isEmpty ? nil : .array(tables),
+            "sink_tables": sinkTables.isEmpty ? nil : .array(sinkTables),
         ]).members ?? []
     }
 
@@ -37,6 +40,7 @@ public struct TaskActivity: Hashable, Sendable {
         retryCause = status["retrying"]?.string
         warnings = status["warnings"]?.array?.compactMap(\.string) ?? []
         tables = status["tables"]?.array ?? []
+        sinkTables = status["sink_tables"]?.array ?? []
         guard let fields = status["progress"], let activity = fields["activity"]?.string,
             let completed = fields["completed"]?.number?.int64
         else { return }

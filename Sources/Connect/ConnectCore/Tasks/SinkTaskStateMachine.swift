@@ -104,6 +104,13 @@ public struct SinkTaskStateMachine: Sendable {
         positions.values.reduce(0) { $0 &+ ($1.consumed &- $1.safe) }
     }
 
+    /// The number of records of each partition that were fetched but that the task has not accepted yet.
+    package var pendingRecordCounts: [TopicPartition: Int64] {
+        [batch[...], fetchedRecords].joined().reduce(into: [:]) {
+            $0[$1.partition, default: 0] += 1
+        }
+    }
+
     // MARK: Results of steps
 
     public mutating func iterationBegan(isPaused: Bool, isCommitRequested: Bool, now: Instant) {
@@ -304,10 +311,14 @@ public struct SinkTaskStateMachine: Sendable {
     }
 
     /// Replaces the pending work with the final commit. Partitions that were already being released are closed without
-    /// another commit.
+    /// another commit. Pending seeks take effect first, so that the commit excludes the records that the task has
+    /// discarded.
     private mutating func shutDown(_ error: ConnectError?) {
         isShuttingDown = true
-        agenda = (pendingClose.map { [$0] } ?? []) + [.releaseAllPartitions, .step(.finish(error))]
+        agenda =
+            (pendingClose.map { [$0] } ?? []) + [
+                .applyTaskRequests, .releaseAllPartitions, .step(.finish(error)),
+            ]
     }
 
     private mutating func prepend(_ steps: [Step]) { agenda = steps.map(AgendaItem.step) + agenda }

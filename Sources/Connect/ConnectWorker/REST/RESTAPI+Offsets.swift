@@ -196,16 +196,47 @@ extension RESTAPI {
         return offsets
     }
 
-    /// Waits up to 15 seconds for a consumer group to become empty. If a task was stopped while it was joining, its
-    /// consumer remains a member until the session expires.
-    private static func waitUntilEmpty(_ group: Identifier, _ admin: Admin) async {
+    /// Waits up to 15 seconds for a consumer group to become empty, and returns false if it still has members. If a
+    /// task was stopped while it was joining, its consumer remains a member until the session expires.
+    private static func waitUntilEmpty(_ group: Identifier, _ admin: Admin)
+        async throws(ClientError) -> Bool
+    {
         for _ in 0..<60 {
-            // The error can be ignored, because the caller's next request reports any error other than a missing group.
-            do { if try await admin.describeGroup(group).members.isEmpty { return } } catch {
-                return
+            do { if try await admin.describeGroup(group).members.isEmpty { return true } } catch {
+                guard case .rejected(.groupIdNotFound, _) = error else { throw error }
+                return true
             }
             await admin.sleep(for: .milliseconds(250))
         }
+        return false
+    }
+
+    /// Passes a change of offsets to the connector. Returns true if the connector has validated or stored the change.
+    ///
+    /// As in Kafka, the worker calls a connector before the group coordinator checks that the group is empty. A
+    /// connector that stores its offsets cannot undo its change, so the worker checks the group first in that case.
+    private static func alterConnectorOffsets(
+        _ offsets: [TopicPartition: Int64?], isReset: Bool, _ services: PluginServices,
+        _ admin: BlockingAdmin
+    ) throws -> Bool {
+        let request = Dictionary(
+            uniqueKeysWithValues: offsets.map { (SinkPartition($0.key), $0.value) })
+        let connector = try services.makeConnector()
+        guard let storing = connector as? any OffsetStoringSinkConnector else {
+            return try (connector as? any SinkConnector)?.alterOffsets(request) == true
+        }
+        let group = services.setup.clients.groupID
+        let isEmpty = try admin.perform("describe group \(group)") {
+            try await waitUntilEmpty(group, $0)
+        }
+        guard isEmpty else {
+            throw ConnectError(
+                .failed, "The group \(group) still has members, so no offsets were changed.",
+                remedy: "Stop the group's consumers, and repeat the request.")
+        }
+        try storing.alterStoredOffsets(
+            isReset ? .reset : .alter(request), lookup: SinkTopicLookup(services))
+        return true
     }
 
     private func modifySinkOffsets(_ changes: [OffsetChange]?, _ services: PluginServices) throws
@@ -213,14 +244,13 @@ extension RESTAPI {
     {
         let offsets =
             try changes.map(Self.sinkOffsets(in:)) ?? sinkOffsets(services).mapValues { _ in nil }
-        let request = Dictionary(
-            uniqueKeysWithValues: offsets.map { (SinkPartition($0.key), $0.value) })
-        let isManaged = try (services.makeConnector() as? any SinkConnector)?.alterOffsets(request)
         let (group, isReset) = (services.setup.clients.groupID, changes == nil)
         let admin = try worker.makeAdminClient(for: services.setup, services.interruption)
+        let isManaged = try Self.alterConnectorOffsets(offsets, isReset: isReset, services, admin)
         try admin.perform("change the offsets of group \(group), which must have no members") {
             admin in
-            await Self.waitUntilEmpty(group, admin)
+            // The result and the error can be ignored, because the next request reports members and repeats any error.
+            do throws(ClientError) { _ = try await Self.waitUntilEmpty(group, admin) } catch {}
             var failures: [ClientError?] = []
             if isReset {
                 failures = await admin.deleteGroups([group]).map(\.failure)
@@ -236,6 +266,6 @@ extension RESTAPI {
             }
             for case let failure? in failures { throw failure }
         }
-        return isManaged == true
+        return isManaged
     }
 }

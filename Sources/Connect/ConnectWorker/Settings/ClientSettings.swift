@@ -39,9 +39,12 @@ package struct ClientSettings: Sendable {
 
     let worker: Config
     let connector: JobSettings
+    /// The consumer settings that the connector's class declares as its defaults.
+    var consumerDefaults: JobSettings = [:]
 
     private func mergedProperties(_ role: Role, defaults: JobSettings = [:]) -> Properties {
         var settings = defaults
+        if role == .consumer { settings.merge(consumerDefaults) { $1 } }
         settings["bootstrap.servers"] = worker.properties["bootstrap.servers"]
         settings.merge(worker.properties.withPrefix("\(role).")) { $1 }
         settings.merge(connector.withPrefix("\(role).override.")) { $1 }
@@ -135,7 +138,7 @@ package struct ClientSettings: Sendable {
                 onForbidden(name)
             }
         }
-        return Self(worker: worker, connector: connector)
+        return Self(worker: worker, connector: connector, consumerDefaults: consumerDefaults)
     }
 
     private func allowsOverride(_ name: String, policy: String) -> Bool {

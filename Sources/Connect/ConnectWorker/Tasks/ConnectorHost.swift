@@ -34,7 +34,10 @@ extension ConnectorHost {
         let plugin = try plugin(for: raw)
         do {
             let common = try ConnectorSetting.definition(for: plugin).parse(resolved.values)
-            let clients = ClientSettings(worker: config, connector: resolved.values)
+            var clients = ClientSettings(worker: config, connector: resolved.values)
+            if let type = plugin.connectorType as? any OffsetStoringSinkConnector.Type {
+                clients.consumerDefaults = type.consumerDefaults
+            }
             let forbidden = clients.forbiddenOverrides()
             guard forbidden.isEmpty else { throw ConnectError(forbidden) }
             return ConnectorSetup(

@@ -58,6 +58,21 @@ package final class TaskConsumer: Sendable {
             .waitForResult("read the consumer's position", nil)
     }
 
+    /// Returns the number of offsets between the position and the end of the readable records, according to the last
+    /// fetch responses. The result omits the partitions for which either offset is not known yet.
+    func lags(of partitions: [TopicPartition]) throws(ConnectError) -> [TopicPartition: Int64] {
+        try base.promise(of: [TopicPartition: Int64].self) { consumer, done in
+            var lags: [TopicPartition: Int64] = [:]
+            for partition in partitions {
+                guard let position = consumer.position(of: partition),
+                    let end = consumer.endOffset(of: partition)
+                else { continue }
+                lags[partition] = max(end.rawValue &- position.rawValue, 0)
+            }
+            done(lags)
+        }.waitForResult("read the consumer's lag", nil)
+    }
+
     /// Returns the next event. If `takesRecords` is false, the poll only keeps the group membership alive.
     ///
     /// - Parameter onNotice: Called for each consumer notice, such as a deleted topic, before this method returns.

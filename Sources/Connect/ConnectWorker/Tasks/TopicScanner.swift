@@ -8,6 +8,7 @@ internal import Records
 /// A blocking reader that fetches the committed records in given offset ranges without joining a consumer group.
 final class TopicScanner {
     typealias OffsetRanges = [TopicPartition: Range<Offset>]
+    typealias Logs = [TopicPartition: (topicID: TopicID, offsets: Range<Offset>)]
 
     /// How long a read waits for any partition to advance before the read fails.
     private static let stallTimeout = Duration.seconds(60)
@@ -63,27 +64,35 @@ final class TopicScanner {
     /// Returns the offsets from the log start to the last stable offset of each partition. A topic that does not exist
     /// has no partitions.
     func offsetRanges(of topics: [String]) throws(ConnectError) -> OffsetRanges {
+        try logs(of: topics).mapValues { $0.offsets }
+    }
+
+    /// Returns the result of `offsetRanges`, with the topic ID of each partition.
+    func logs(of topics: [String]) throws(ConnectError) -> Logs {
         guard !topics.isEmpty else { return [:] }
         return try admin.perform("read the offsets of the connector's topics") {
             [readsOnlyCommitted] admin in
             var partitions: [TopicPartition] = []
+            var topicIDs: [Identifier: TopicID] = [:]
             for described in try await admin.describeTopics(topics.map { Identifier($0) }) {
                 if case .failure(.rejected(.unknownTopicOrPartition, _)) = described.result {
                     continue
                 }
                 let topic = try described.result.get()
+                topicIDs[topic.name] = topic.id
                 partitions += topic.partitions.indices.map { TopicPartition(topic.name, Int32($0)) }
             }
             let starts = try await admin.listOffsets(partitions.map { ($0, .earliest) })
             let ends = try await admin.listOffsets(
                 partitions.map { ($0, .latest) },
                 isolation: readsOnlyCommitted ? .readCommitted : .readUncommitted)
-            var ranges = OffsetRanges()
+            var logs = Logs()
             for (start, end) in zip(starts, ends) {
                 let upper = try end.result.get().offset
-                ranges[start.partition] = min(try start.result.get().offset, upper)..<upper
+                let lower = min(try start.result.get().offset, upper)
+                logs[start.partition] = (topicIDs[start.partition.topic] ?? .zero, lower..<upper)
             }
-            return ranges
+            return logs
         }
     }
 

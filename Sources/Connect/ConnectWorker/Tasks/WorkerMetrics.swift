@@ -99,6 +99,11 @@ final class WorkerMetrics: Sendable {
         fileprivate var losses: [String] = []
         /// The task's other warnings, keyed by the name of the component or activity that reported them.
         fileprivate var warnings: [String: [String]] = [:]
+        /// The error of a call that the worker repeats, and the summary of a sink's failing table commits. The status
+        /// shows the first of the two that exists.
+        fileprivate var retryCauses: (call: String?, commits: String?) = (nil, nil) {
+            didSet { activity.retryCause = retryCauses.call ?? retryCauses.commits }
+        }
         private var state: (value: ConnectorOrTaskStatus.State, since: Instant)?
         private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]
 
@@ -169,6 +174,14 @@ final class WorkerMetrics: Sendable {
         updateMetrics(job) { $0.activity.tables = tables }
     }
 
+    func setSinkTables(_ report: SinkTableReport, of job: Job) {
+        let (tables, cause) = (report.json, report.retryCause)
+        updateMetrics(job) {
+            $0.activity.sinkTables = tables
+            $0.retryCauses.commits = cause
+        }
+    }
+
     func setWarnings(_ warnings: [String], about subject: String, of job: Job) {
         updateMetrics(job) {
             $0.warnings[subject] = warnings
@@ -185,7 +198,7 @@ final class WorkerMetrics: Sendable {
     }
 
     func setRetryCause(_ cause: String?, of job: Job) {
-        updateMetrics(job) { $0.activity.retryCause = cause }
+        updateMetrics(job) { $0.retryCauses.call = cause }
     }
 
     func countStartup(of job: Job, succeeded: Bool) {
@@ -197,6 +210,7 @@ final class WorkerMetrics: Sendable {
         updateMetrics(job) { task in
             task.enterState(.unassigned, now: SystemClock.monotonic())
             (task.activity, task.warnings) = (TaskActivity(), [:])
+            task.retryCauses = (nil, nil)
             task.copyWarningsToActivity()
             task.gauges = task.gauges.filter { $0.key == .lastError }
         }

@@ -9,8 +9,9 @@ internal import Telemetry
 
 /// The driver of a sink task, which performs the steps of a `SinkTaskStateMachine` on the task's thread. The driver is
 /// also the task's context.
-final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecordReporter {
+final class WorkerSinkTask: OffsetStoringSinkTaskContext, WorkerTaskContext, ErrantRecordReporter {
     let services: PluginServices
+    let autoOffsetReset: AutoOffsetReset
     private let control: TaskThreadControl
     private let consumer: TaskConsumer
     private let pipeline: RecordPipeline
@@ -25,6 +26,10 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
     private var emptyTopicCheck: EmptyTopicCheck?
     private var commitStart = Instant.zero
     private var knownTopics: Set<Identifier> = []
+    /// The topic ID of each partition's latest fetch. The task polls for records only after it has accepted all earlier
+    /// records, so this ID is the ID of every record that awaits conversion.
+    private var topicIDs: [TopicPartition: TopicID] = [:]
+    private var tableReport = SinkTableReport()
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
         (self.control, self.services) = (control, services)
@@ -34,6 +39,13 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
         nullSource = NullReplacementWarnings.Source(sink: setup)
         commitTimeout = worker.config[WorkerSetting.flushTimeout]
         var (settings, batchSize) = try setup.clients.consumerConfiguration()
+        autoOffsetReset =
+            switch settings.offsetReset {
+            case .earliest: .earliest
+            case .latest: .latest
+            case .timestamp, .byDuration: .byTime
+            case .none: .fail
+            }
         stateMachine = SinkTaskStateMachine(
             batchSize: batchSize, commitInterval: worker.config[WorkerSetting.flushInterval],
             isRecovering: control.id.followsFailure, now: SystemClock.monotonic())
@@ -92,10 +104,13 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
             if !stateMachine.isRecovering { control.confirmProgress() }
             services.set(.partitions, to: assignment.count)
             services.set(.uncommitted, to: Int(stateMachine.uncommittedCount))
+            try refreshTablesIfDue()
         case .poll(let timeout, let takesRecords):
             try pollConsumer(for: timeout, takesRecords: takesRecords)
         case .open(let partitions): try task.open(partitions)
-        case .close(let partitions): try task.close(partitions)
+        case .close(let partitions):
+            for partition in partitions { topicIDs[TopicPartition(partition)] = nil }
+            try task.close(partitions)
         case .finishRebalance: consumer.finishRebalance()
         case .seek(let offsets):
             consumer.seek(
@@ -111,10 +126,7 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
                 services.incrementCounter(.commitFailures)
                 throw error
             }
-        case .flushDeadLetters:
-            guard try !errors.flush(within: commitTimeout) else { return }
-            services.incrementCounter(.commitFailures)
-            throw ConnectError(.retriable, "The dead-letter topic is unavailable.")
+        case .flushDeadLetters: try flushDeadLetters()
         case .commit(let offsets, let waitsForResponse):
             commitOffsets(offsets, waitsForResponse: waitsForResponse)
         case .sleep(let delay): control.interruption.sleepUnlessInterrupted(for: delay)
@@ -144,27 +156,40 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
         }
     }
 
-    func hasRecord(at offset: Int64, of partition: SinkPartition, fingerprint: UInt64)
-        throws(ConnectError) -> Bool
+    func partitionStates(of topics: [String]) throws(ConnectError) -> [SinkPartition:
+        SinkPartitionState]
     {
-        let scanner = try TopicScanner(services, role: .consumer)
-        scanner.readsOnlyCommitted = false
-        let (wanted, position) = (TopicPartition(partition), Offset(offset))
-        guard try scanner.offsetRanges(of: [partition.topic])[wanted]?.contains(position) == true
-        else { return false }
-        var isFound = false
-        do {
-            try scanner.read(
-                [wanted: position..<Offset(offset + 1)],
-                onProgress: { _, _ in try control.interruption.check() }
-            ) {
-                if $0.first?.fingerprint == fingerprint { isFound = true }
-            }
-        } catch {
-            throw error as? ConnectError
-                ?? ConnectError(.failed, "The worker could not read \(partition): \(error)")
+        try SinkTopicLookup(services).partitionStates(of: topics)
+    }
+
+    func lookUpRecords(_ records: [SinkPartition: RecordIdentity]) throws(ConnectError)
+        -> [SinkPartition: RecordLookupResult]
+    {
+        try SinkTopicLookup(services).lookUpRecords(records)
+    }
+
+    func flushDeadLetters() throws(ConnectError) {
+        guard try !errors.flush(within: commitTimeout) else { return }
+        services.incrementCounter(.commitFailures)
+        throw ConnectError(.retriable, "The dead-letter topic is unavailable.")
+    }
+
+    func reportTables(_ tables: [SinkTableStatus]) {
+        var masked = tables
+        for index in masked.indices {
+            guard let cause = masked[index].commitFailure?.cause else { continue }
+            masked[index].commitFailure?.cause = cause.masking(services.secrets)
         }
-        return isFound
+        if tableReport.update(masked) { services.publish(sinkTables: tableReport) }
+    }
+
+    private func refreshTablesIfDue() throws(ConnectError) {
+        guard tableReport.startRefreshIfDue(now: SystemClock.monotonic()) else { return }
+        let lags = try consumer.lags(of: assignment.map(TopicPartition.init))
+        let pending = stateMachine.pendingRecordCounts
+        tableReport.unreadOffsets = Dictionary(
+            uniqueKeysWithValues: lags.map { (SinkPartition($0), $1 &+ pending[$0, default: 0]) })
+        services.publish(sinkTables: tableReport)
     }
 
     func seek(to offsets: [SinkPartition: Int64]) {
@@ -224,6 +249,7 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
         do { try chunk.forEachRecord { records.append($0) } } catch {
             throw .failed("consume from Kafka", error)
         }
+        topicIDs[chunk.partition] = chunk.topicID
         stateMachine.recordsFetched(records, of: partition, from: first)
         emptyTopicCheck?.recordsFetched(from: chunk.partition.topic)
         if knownTopics.insert(chunk.partition.topic).inserted,
@@ -274,6 +300,7 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
             var result = SinkRecord(
                 record, origin: SinkPartition(consumed.partition), offset: consumed.offset.rawValue)
             result.fingerprint = consumed.fingerprint
+            result.topicID = topicIDs[consumed.partition] ?? .zero
             converted.append(result)
         }
         return converted
@@ -291,16 +318,5 @@ final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecord
         guard !records.isEmpty else { return }
         services.record(.putTime, since: start)
         services.record(.batchSize, records.count)
-    }
-}
-
-extension ConsumerRecord {
-    /// A fingerprint of the record's timestamp, key and value, which becomes `SinkRecord.fingerprint`. Sinks store the
-    /// fingerprint, so the way in which it is computed must not change.
-    fileprivate var fingerprint: UInt64 {
-        var checksum: UInt32 = 0
-        if let key { checksum = key.crc32c(0..<key.count, from: checksum) }
-        if let value { checksum = value.crc32c(0..<value.count, from: checksum) }
-        return UInt64(truncatingIfNeeded: timestamp.rawValue) << 32 | UInt64(checksum)
     }
 }

@@ -55,10 +55,11 @@ struct PartitionGeneration {
         -> Bool
     {
         guard let (offset, fingerprint) = latest, record.offset <= offset else { return false }
-        guard let lookup = context as? any RecordLookupContext else {
+        guard let lookup = context as? any OffsetStoringSinkTaskContext else {
             throw ConnectError(.config, "The S3 sink can run only in a Connect worker.")
         }
-        if try lookup.hasRecord(at: offset, of: record.origin, fingerprint: fingerprint) {
+        let identity = RecordIdentity(offset: offset, fingerprint: fingerprint)
+        if try lookup.lookUpRecords([record.origin: identity])[record.origin] == .same {
             return false
         }
         (number, latest) = (number + 1, nil)
