@@ -154,7 +154,19 @@ extension APICall {
                     as [String],
             ])
         }
-        // Only Martlet's workers report progress, retries and warnings.
+        func sinkTableJSON(_ table: JSONValue) -> JSONValue {
+            func integer(_ name: String) -> Int64? { table[name]?.number?.int64 }
+            return object([
+                "table": table["table"]?.string, "committedAt": integer("committed_at"),
+                "snapshotId": table["snapshot_id"]?.string,
+                "commitDurationMs": integer("commit_duration_ms"),
+                "uncommittedRows": integer("uncommitted_rows"),
+                "uncommittedSince": integer("uncommitted_since"), "lag": integer("lag"),
+                "failure": maskedMessage(table["failure"]),
+                "failingSince": integer("failing_since"),
+            ])
+        }
+        // Only Martlet's workers report progress, retries, warnings and tables.
         let tasks = (status?["tasks"]?.array ?? []).map { task in
             let progress = task["progress"]?["activity"]?.string.map {
                 object([
@@ -162,8 +174,10 @@ extension APICall {
                     "total": task["progress"]?["total"]?.number?.int64,
                 ])
             }
+            let sinkTables: [JSONValue]? = task["sink_tables"]?.array?.map(sinkTableJSON)
             return statusJSON(task).adding([
                 "id": task["id"], "progress": progress, "retrying": maskedMessage(task["retrying"]),
+                "sinkTables": sinkTables,
             ])
         }
         return statusJSON(status?["connector"]).adding([

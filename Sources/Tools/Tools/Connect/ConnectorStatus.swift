@@ -40,6 +40,7 @@ struct ConnectorStatus {
                 "trace": member(task, "trace"), "retrying": member(task, "retrying"),
                 "progress": progress ?? .null, "warnings": task["warnings"] ?? .array([]),
                 "tables": .array(tables),
+                "sinkTables": .array((task["sink_tables"]?.array ?? []).map(Self.sinkTableJSON)),
             ])
         }
         return JSONValue(fields: [
@@ -47,6 +48,17 @@ struct ConnectorStatus {
             "workerId": member(connector, "worker_id"), "trace": member(connector, "trace"),
             "warnings": connector["warnings"] ?? .array([]),
             "tasks": .array(tasks),
+        ])
+    }
+
+    private static func sinkTableJSON(_ table: JSONValue) -> JSONValue {
+        func member(_ name: String) -> JSONValue { table[name] ?? .null }
+        return JSONValue(fields: [
+            "table": member("table"), "committedAt": member("committed_at"),
+            "snapshotId": member("snapshot_id"), "commitDurationMs": member("commit_duration_ms"),
+            "uncommittedRows": member("uncommitted_rows"),
+            "uncommittedSince": member("uncommitted_since"), "lag": member("lag"),
+            "failure": member("failure"), "failingSince": member("failing_since"),
         ])
     }
 
@@ -125,7 +137,31 @@ struct ConnectorStatus {
             }
         }
         return TextTable.aligned([["NAME", "STATE", "WORKER", "PROGRESS"]] + rows) + tableLines
-            + errors + warnings
+            + sinkTableLines + errors + warnings
+    }
+
+    /// The lines of output that show the commits of each task to each table. The list is empty unless this is a sink
+    /// that reports tables.
+    private var sinkTableLines: [String] {
+        var rows: [[String]] = []
+        for task in tasks {
+            for table in task["sink_tables"]?.array ?? [] {
+                func time(_ name: String) -> String? {
+                    table[name]?.number?.int64.map { Timestamp($0).iso8601 }
+                }
+                let cells: [String?] = [
+                    table["table"]?.string, task["id"]?.text(), time("committed_at"),
+                    table["snapshot_id"]?.string, table["uncommitted_rows"]?.text(),
+                    time("uncommitted_since"), table["lag"]?.text(), time("failing_since"),
+                ]
+                rows.append(cells.map { $0 ?? "" })
+            }
+        }
+        let header = [
+            "TABLE", "TASK", "LAST-COMMIT", "SNAPSHOT", "UNCOMMITTED-ROWS", "UNCOMMITTED-SINCE",
+            "LAG", "FAILING-SINCE",
+        ]
+        return rows.isEmpty ? [] : [""] + TextTable.aligned([header] + rows)
     }
 
     /// The lines of output that show the latest verification result of each database table. The list is empty unless

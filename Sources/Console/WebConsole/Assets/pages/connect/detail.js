@@ -2,13 +2,13 @@
 
 import { mayOnCluster, post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
-import { count, UNKNOWN, words } from '../../core/format.js';
+import { count, dateTime, duration, UNKNOWN, words } from '../../core/format.js';
 import { poll, refreshAll } from '../../core/resource.js';
 import { navigate, param } from '../../core/router.js';
 import { codeBlock } from '../../ui/code.js';
 import { confirmAction } from '../../ui/dialog.js';
 import { button, card, firstOf, pageHeader, properties, topicLink, writes } from '../../ui/layout.js';
-import { notice, stateBadge, tag, whenLoaded } from '../../ui/status.js';
+import { badge, notice, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { table } from '../../ui/table.js';
 import { toast } from '../../ui/toast.js';
 import { connectorBadge } from './badge.js';
@@ -44,6 +44,33 @@ function taskNotices({ id, retrying, warnings }) {
   ];
 }
 
+/** Returns the card with the commits of each task to each table, or null unless the sink reports tables. */
+function sinkTablesCard(tasks) {
+  const rows = tasks.flatMap((task) => (task.sinkTables ?? []).map((row) => ({ ...row, task: task.id })));
+  if (rows.length === 0) return null;
+  const age = (time) => (time ? duration(Math.max(Date.now() - time, 0)) : UNKNOWN);
+  const commits = (row) => (row.failure ? badge('bad', `Failing for ${age(row.failingSince)}`) : 'No failure');
+  return card(
+    { title: 'Tables' },
+    table({
+      label: 'tables',
+      rows,
+      key: (row) => `${row.task} ${row.table}`,
+      columns: [
+        { label: 'Table', value: (row) => row.table },
+        { label: 'Task', value: (row) => `Task ${row.task}` },
+        { label: 'Commits', cell: commits },
+        { label: 'Last commit', cell: (row) => dateTime(row.committedAt) },
+        { label: 'Snapshot', cell: (row) => row.snapshotId ?? UNKNOWN },
+        { label: 'Duration', cell: (row) => duration(row.commitDurationMs) },
+        { label: 'Uncommitted rows', cell: (row) => count(row.uncommittedRows) },
+        { label: 'Oldest uncommitted', cell: (row) => age(row.uncommittedSince) },
+        { label: 'Lag', cell: (row) => count(row.lag) },
+      ],
+    }),
+  );
+}
+
 function connectorPageContent(cluster, connector) {
   const { trace, tasks, config, topics } = connector;
   const edit =
@@ -69,6 +96,7 @@ function connectorPageContent(cluster, connector) {
         ],
       }),
     ),
+    sinkTablesCard(tasks),
     card(
       { title: 'Topics' },
       h(
