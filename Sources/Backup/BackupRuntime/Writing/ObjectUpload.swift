@@ -14,34 +14,34 @@ extension BackupLocation {
     /// Without this limit, a large number of old end pointers would delay the completion of the restore point.
     private static let endPointerDeletionsMax = 4
 
-    /// The key of the test object that `checkConditionalWrites` writes to the object store.
-    private static let writeCheckKey = "write-check"
-
     /// Checks that the object store rejects a create-only write if the key already exists. A backup relies on this
     /// behavior to keep a second backup process from overwriting its objects.
     ///
     /// - Parameter then: Receives nil if the store has rejected the write as expected. Receives a warning for the user
     ///   if the store has accepted the write or has returned a permanent error. Receives a failure if a retriable error
     ///   persists.
-    func checkConditionalWrites(isSecondWrite: Bool = false, then: @escaping Completion<String?>) {
+    func checkConditionalWrites(
+        _ check: CreateOnlyCheck = CreateOnlyCheck(), then: @escaping Completion<String?>
+    ) {
         let content = SharedBytes(utf8: "martlet backup\n")
         retrying({
-            store.write(Self.writeCheckKey, bytes: content, mode: .createOnly, completion: $0)
+            store.write(
+                CreateOnlyCheck.objectName, bytes: content, mode: .createOnly, completion: $0)
         }) { (result: Result<Void, ObjectStorageError>) in
-            switch result {
-            case .success where !isSecondWrite:
-                checkConditionalWrites(isSecondWrite: true, then: then)
-            case .success:
+            if let error = result.error, error.kind != .alreadyExists {
+                let warning = "The store's conditional writes cannot be checked. \(failure(error))"
+                return then(error.isRetriable ? .failure(failure(error)) : .success(warning))
+            }
+            var check = check
+            switch check.writeEnded(wasAccepted: result.error == nil) {
+            case nil: checkConditionalWrites(check, then: then)
+            case .honored: then(.success(nil))
+            case .ignored:
                 then(
                     .success(
                         "The store ignores conditional writes (If-None-Match), so a second backup to this "
                             + "location would overwrite objects. Make sure that only one backup runs."
                     ))
-            case .failure(let error) where error.kind == .alreadyExists: then(.success(nil))
-            case .failure(let error) where error.isRetriable: then(.failure(failure(error)))
-            case .failure(let error):
-                then(
-                    .success("The store's conditional writes cannot be checked. \(failure(error))"))
             }
         }
     }

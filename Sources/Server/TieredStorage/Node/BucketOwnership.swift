@@ -9,6 +9,7 @@ internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 internal import Synchronization
+internal import Telemetry
 
 /// Checks that this broker's cluster owns the key prefix in the tiered storage bucket (docs/design/tiered-storage.md).
 /// The first cluster that uploads a segment creates an *owner object* in the bucket, which names that cluster as the
@@ -205,14 +206,39 @@ final class BucketOwnership: Sendable {
     private func claim(in context: ShardContext, _ completion: @escaping Completion) {
         var owner = confirmingBrokers(in: BucketOwner(clusterID: context.node.clusterID), context)
         owner.addresses = context.brokerAddresses
+        create(SharedBytes(utf8: owner.text), check: CreateOnlyCheck(), in: context, completion)
+    }
+
+    /// Creates the owner object, and repeats the write to check that the store honors create-only writes. This is the
+    /// only create-only write of tiered storage, so a store that ignores the condition causes only a warning.
+    private func create(
+        _ content: SharedBytes, check: CreateOnlyCheck, in context: ShardContext,
+        _ completion: @escaping Completion
+    ) {
         let resume = context.callback { [self] (result: Result<Void, ObjectStorageError>) in
-            if case .failure(let error) = result, error.kind != .alreadyExists {
-                return completion(RemoteLogFailure(RemoteStorageError.store(error)))
+            var (check, wasAccepted) = (check, true)
+            if case .failure(let error) = result {
+                guard error.kind == .alreadyExists else {
+                    return completion(RemoteLogFailure(RemoteStorageError.store(error)))
+                }
+                wasAccepted = false
             }
+            guard let outcome = check.writeEnded(wasAccepted: wasAccepted) else {
+                return create(content, check: check, in: context, completion)
+            }
+            if outcome == .ignored { warnAboutIgnoredCondition(in: context) }
             confirm(mayClaim: false, in: context, completion)
         }
-        store.write(
-            key, bytes: SharedBytes(utf8: owner.text), mode: .createOnly, completion: resume)
+        store.write(key, bytes: content, mode: .createOnly, completion: resume)
+    }
+
+    private func warnAboutIgnoredCondition(in context: ShardContext) {
+        let cause =
+            "\(store.url) ignores conditional writes (If-None-Match). If another cluster starts to use the same "
+            + "prefix at the same time, one cluster can replace the other cluster as the owner."
+        let remedy =
+            "Give each cluster its own prefix, or use a store that supports conditional writes."
+        context.node.log.warn("conditionalWritesIgnored", ["cause": cause, "remedy": remedy])
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
