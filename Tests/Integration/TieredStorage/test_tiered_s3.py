@@ -104,6 +104,21 @@ class OnSeaweedFS(TieredTestCase):
             lambda: f"the deletion of {self.store.keys('crashes')}",
         )
 
+    def test_a_broker_warns_only_if_the_store_ignores_conditional_writes_and_still_uploads(self):
+        def accept_every_write(request):
+            response = self.store.forward(request)
+            return (200, {"ETag": '"0"'}, b"") if response[0] == 412 else response
+
+        for prefix, respond in ("honored", self.store.forward), ("ignored", accept_every_write):
+            self.proxy.respond = respond
+            with TieredCluster(1, self.url(prefix)) as self.cluster:
+                self.cluster.start(TIMEOUT).create_topic("orders", **TIERED_TOPIC)
+                self.cluster.fill("orders", range(30))
+                self.cluster.wait_until_tiered("orders")
+                self.assert_reads("orders", range(30))
+                (node,) = self.cluster.nodes.values()
+                self.assertEqual("conditionalWritesIgnored" in pathlib.Path(node.log).read_text(), prefix == "ignored")
+
     def test_the_sweep_does_not_delete_the_objects_of_an_upload_in_progress(self):
         is_swept = threading.Event()
 
