@@ -453,6 +453,7 @@ class Services(SingleNodeCase):
         config = {"connector.class": "Jdbc", "url": "jdbc:db://host/shop?password=hunter2", "pin": "hunter3"}
         message = f"No driver for {config['url']} and hunter3"
         task = {"id": 0, "state": "FAILED", "trace": message, "retrying": message, "warnings": [message]}
+        task["sink_tables"] = [{"table": "db.t", "uncommitted_rows": 1, "failure": message, "failing_since": 1}]
         status = {"connector": {"state": "FAILED", "trace": message}, "tasks": [task]}
         responses = {
             "/connectors": {"c": {"status": status, "info": {"config": config}}},
@@ -477,8 +478,8 @@ class Services(SingleNodeCase):
         for shown in listed, self.console.get("connector", name="c"):
             [task] = shown["tasks"]
             self.assertEqual(
-                [shown["trace"], task["trace"], task["retrying"], *task["warnings"]],
-                ["No driver for [hidden] and [hidden]"] * 4,
+                [shown["trace"], task["trace"], task["retrying"], *task["warnings"], task["sinkTables"][0]["failure"]],
+                ["No driver for [hidden] and [hidden]"] * 5,
             )
 
     def test_saving_a_connector_reveals_no_secret_in_responses_or_the_audit_log(self):

@@ -1,5 +1,5 @@
 // A worker with connectors that use the parts of the public API that no built-in connector uses. The assertions are in
-// Tests/Integration/Connect/test_connect_custom_worker.py.
+// Tests/Integration/Connect/test_connect_custom_worker.py. TableSink.swift uses the services for built-in sinks.
 
 import Bytes
 import MartletConnect
@@ -108,4 +108,6 @@ final class LedgerTask: SinkTask {
     func stop() {}
 }
 
-ConnectWorker.main(adding: [.source(BoundarySource.self), .sink(LedgerSink.self)])
+ConnectWorker.main(adding: [
+    .source(BoundarySource.self), .sink(LedgerSink.self), .sink(TableSink.self),
+])

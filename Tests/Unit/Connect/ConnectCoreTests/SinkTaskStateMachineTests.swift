@@ -157,6 +157,32 @@ private let recordScripts = [
         request: ("open", { $0.requestedSeeks = [SinkScript.partition: 10] }),
         expected: "seek(10) finishRebalance put(10,11) \(finalCommit) finish"),
     SinkScript(
+        testDescription: "a seek in put() discards the records that were fetched before the seek",
+        polls: [.records(10..<16), .records(10..<12)],
+        request: ("put", { $0.requestedSeeks = [SinkScript.partition: 10] }),
+        expected: "finishRebalance put(10,11) seek(10) put(10,11) \(finalCommit) finish"),
+    SinkScript(
+        testDescription: "a seek in a put() that is retried discards the records of that put()",
+        polls: [.records(10..<14), .records(11..<12)], errors: ["put": [.retriable]],
+        request: ("put", { $0.requestedSeeks = [SinkScript.partition: 11] }),
+        expected:
+            "finishRebalance put(10,11) warn(putFailed) seek(11) backoff(300) put(11) \(finalCommit) finish"
+    ),
+    SinkScript(
+        testDescription: "a seek in preCommit() follows the commit of the returned offsets",
+        polls: [.records(10..<12), .commitRequest, .records(11..<12)], safeOffset: 11,
+        request: ("preCommit", { $0.requestedSeeks = [SinkScript.partition: 11] }),
+        expected:
+            "finishRebalance put(10,11) preCommit(12) flushDeadLetters commitAsync(11) seek(11) put(11) "
+            + "preCommit(12) flushDeadLetters commit(11) close finish"),
+    SinkScript(
+        testDescription: "a seek in the last put() of a task precedes the final commit",
+        errors: ["put": [.failed]],
+        request: ("put", { $0.requestedSeeks = [SinkScript.partition: 8] }),
+        expected:
+            "finishRebalance put(10,11) seek(8) preCommit(8) flushDeadLetters commit(8) close finish(failed)"
+    ),
+    SinkScript(
         testDescription:
             "pausing a partition rewinds it over the records that the task has not received",
         polls: [.records(10..<14)],
