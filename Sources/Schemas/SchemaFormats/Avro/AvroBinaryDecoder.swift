@@ -1,31 +1,31 @@
 /// A reader of the primitives of Avro's binary encoding. The reader checks every length against the remaining input.
-struct AvroBinaryInput {
+package struct AvroBinaryInput: Sendable {
     private let bytes: ArraySlice<UInt8>
     private var index: Int
 
-    init(_ bytes: ArraySlice<UInt8>) {
+    package init(_ bytes: ArraySlice<UInt8>) {
         self.bytes = bytes
         index = bytes.startIndex
     }
 
-    var remaining: Int { bytes.endIndex - index }
+    package var remaining: Int { bytes.endIndex - index }
 
     private static let truncated = PayloadError("The Avro data ends in the middle of a value.")
 
-    mutating func readByte() throws(PayloadError) -> UInt8 {
+    package mutating func readByte() throws(PayloadError) -> UInt8 {
         guard index < bytes.endIndex else { throw Self.truncated }
         index += 1
         return bytes[index - 1]
     }
 
-    mutating func readBytes(_ count: Int) throws(PayloadError) -> ArraySlice<UInt8> {
+    package mutating func readBytes(_ count: Int) throws(PayloadError) -> ArraySlice<UInt8> {
         guard count <= remaining else { throw Self.truncated }
         index += count
         return bytes[index - count..<index]
     }
 
     /// Reads a zig-zag variable-length integer.
-    mutating func readLong() throws(PayloadError) -> Int64 {
+    package mutating func readLong() throws(PayloadError) -> Int64 {
         var (value, shift): (UInt64, UInt64) = (0, 0)
         while true {
             let byte = try readByte()
@@ -39,11 +39,11 @@ struct AvroBinaryInput {
         }
     }
 
-    mutating func readLittleEndian(count: Int) throws(PayloadError) -> UInt64 {
+    package mutating func readLittleEndian(count: Int) throws(PayloadError) -> UInt64 {
         try readBytes(count).reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    mutating func readLengthPrefixed() throws(PayloadError) -> ArraySlice<UInt8> {
+    package mutating func readLengthPrefixed() throws(PayloadError) -> ArraySlice<UInt8> {
         let length = try readLong()
         guard length >= 0, length <= remaining else {
             throw PayloadError(
@@ -59,7 +59,7 @@ struct AvroBinaryInput {
     }
 
     /// Reads the number of items in the next block of an array or a map. Zero ends the collection.
-    mutating func readBlockCount() throws(PayloadError) -> Int {
+    package mutating func readBlockCount() throws(PayloadError) -> Int {
         let count = try readLong()
         guard count < 0 else { return Int(count) }
         // A negative count is followed by the size of the block in bytes.

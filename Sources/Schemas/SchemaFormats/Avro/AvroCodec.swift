@@ -21,6 +21,28 @@ public enum AvroCodec: String, CaseIterable, Sendable {
         }
     }
 
+    /// Decompresses a block. Throws if the block is corrupt, or has more than `limit` bytes after decompression.
+    func decompress(_ block: ArraySlice<UInt8>, limit: Int) throws(PayloadError) -> [UInt8] {
+        let checksum = block.suffix(self == .snappy ? 4 : 0)
+        let input = SharedBytes(Array(block.dropLast(checksum.count)))
+        let output: SharedBytes
+        do {
+            switch self {
+            case .null: output = try CompressionCodec.none.decompress(input, limit: limit)
+            case .deflate: output = try RawCompression.inflate(input, limit: limit)
+            case .snappy: output = try CompressionCodec.snappy.decompress(input, limit: limit)
+            case .zstandard: output = try CompressionCodec.zstd.decompress(input, limit: limit)
+            }
+        } catch {
+            throw PayloadError(
+                "A block of the Avro container file could not be decompressed: \(error).")
+        }
+        guard self != .snappy || checksum.elementsEqual(Self.snappyChecksum(output)) else {
+            throw PayloadError("A block of the Avro container file has a wrong checksum.")
+        }
+        return output.array
+    }
+
     /// Returns the big-endian CRC-32 that follows a Snappy block.
     private static func snappyChecksum(_ bytes: SharedBytes) -> [UInt8] {
         let checksum = RawCompression.crc32(bytes)

@@ -17,10 +17,12 @@ public struct AvroContainerWriter: Sendable {
     public var bufferedBytes: Int { header.count + block.count }
 
     /// Creates a writer. `syncMarker` is the 16 bytes that separate the blocks, and should be unlikely to occur in the
-    /// data.
+    /// data. `metadata` has the application's entries of the file header.
     ///
     /// - Throws: ``SchemaError`` if the schema and its references are nested too deeply.
-    public init(schema: AvroSchema, codec: AvroCodec, syncMarker: [UInt8]) throws(SchemaError) {
+    public init(
+        schema: AvroSchema, codec: AvroCodec, syncMarker: [UInt8], metadata: [String: String] = [:]
+    ) throws(SchemaError) {
         precondition(
             syncMarker.count == 16, "The sync marker of an Avro container file must have 16 bytes.")
         guard let text = schema.selfContainedText else {
@@ -29,9 +31,13 @@ public struct AvroContainerWriter: Sendable {
         }
         self.codec = codec
         self.syncMarker = syncMarker
-        header.appendLong(2)
+        header.appendLong(2 + metadata.count)
         for entry in ["avro.schema", text, "avro.codec", codec.rawValue] {
             header.appendLengthPrefixed(entry.utf8)
+        }
+        for (key, value) in metadata.sorted(by: { $0.key < $1.key }) {
+            header.appendLengthPrefixed(key.utf8)
+            header.appendLengthPrefixed(value.utf8)
         }
         header += [0] + syncMarker
     }
