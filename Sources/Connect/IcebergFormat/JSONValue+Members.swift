@@ -1,3 +1,4 @@
+internal import Model
 internal import TextFormats
 
 /// Typed access to the JSON of schemas and table metadata. A member that is null counts as absent.
@@ -26,7 +27,8 @@ extension JSONValue {
     var asLong: Int64? { number.flatMap { Int64($0.text) } }
     /// The value of a 32-bit integer, which is the type of field IDs, schema IDs and spec IDs.
     var asInt: Int? { number.flatMap { Int32($0.text) }.map { Int($0) } }
-    var asObject: JSONValue? { members == nil ? nil : self }
+    var asCount: Int64? { asLong.flatMap { Int64.counts.contains($0) ? $0 : nil } }
+    var asTimestamp: Timestamp? { asCount.map { Timestamp($0) } }
 
     var asInts: [Int]? {
         guard let array else { return nil }
