@@ -42,6 +42,21 @@ enum LZ4 {
         return SharedBytes(storage, 0..<Int(written))
     }
 
+    /// Decompresses one LZ4 block without a frame. A byte of a block expands to at most 255 bytes.
+    static func decompressRaw(_ bytes: SharedBytes, size: Int) throws(CompressionError) -> SharedBytes {
+        guard size >= 0, size <= min(bytes.count * 255, Int(LZ4_MAX_INPUT_SIZE)) else { throw .corrupt(.lz4) }
+        let storage = ByteStorage(capacity: size)
+        // SAFETY: the library reads `bytes`, and writes at most `size` bytes into a buffer of that size.
+        let written = unsafe bytes.withUnsafeBytes { input in
+            unsafe LZ4_decompress_safe(
+                input.bindMemory(to: CChar.self).baseAddress,
+                storage.unsafeMutableBytes.bindMemory(to: CChar.self).baseAddress,
+                Int32(input.count), Int32(size))
+        }
+        guard written == size else { throw .corrupt(.lz4) }
+        return SharedBytes(storage, 0..<size)
+    }
+
     /// Converts Kafka's LZ4 compression level to the LZ4 library's level. Kafka uses the fast compressor at its default
     /// level 9, and the high-compression one otherwise. The library uses high compression from level 3 and caps the
     /// level at 12.

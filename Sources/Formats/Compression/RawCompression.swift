@@ -28,6 +28,12 @@ public enum RawCompression {
         try LZ4.compressRaw(bytes)
     }
 
+    /// Decompresses one LZ4 block, whose decompressed size must be exactly `size` bytes.
+    public static func decompressLZ4(_ bytes: SharedBytes, size: Int) throws(CompressionError) -> SharedBytes {
+        try checkSize(bytes, .lz4)
+        return try LZ4.decompressRaw(bytes, size: size)
+    }
+
     /// Returns the CRC-32 of ISO 3309, which differs from the CRC-32C of record batches.
     public static func crc32(_ bytes: SharedBytes) -> UInt32 {
         // SAFETY: zlib reads `count` bytes from the buffer, which is valid until the closure ends.

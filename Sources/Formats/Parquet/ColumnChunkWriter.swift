@@ -22,7 +22,7 @@ struct ColumnChunkWriter {
 
     private let column: ColumnDescriptor
     private let codec: ParquetCodec
-    private var statistics: ColumnStatistics
+    private(set) var statistics: ColumnStatistics
     private var dictionary = ColumnDictionary()
     private var isDictionaryActive: Bool
     private var hasDictionaryPages = false
@@ -31,7 +31,7 @@ struct ColumnChunkWriter {
     private var pagesSize = 0
     /// The size that the completed pages and their headers have without compression.
     private var uncompressedSize = 0
-    private var entryCount = 0
+    private(set) var entryCount = 0
 
     // The current page keeps both plain values and dictionary indexes, so that it can fall back to plain encoding.
     private var repetitionLevels: [UInt8] = []

@@ -9,8 +9,7 @@ struct ColumnStatistics {
     /// The lowest and the highest value so far. A value longer than `boundBytesMax` is truncated to `boundBytesMax + 1`
     /// bytes, so that it can still be recognized as too long.
     private var extremes: (min: [UInt8], max: [UInt8])?
-    /// Readers disagree about the position of NaN in the sort order, so a chunk that contains NaN has no bounds.
-    private var hasNaN = false
+    private(set) var nanCount = 0
 
     init(type: ParquetScalarType) { self.type = type }
 
@@ -19,9 +18,16 @@ struct ColumnStatistics {
     /// The minimum and maximum in plain encoding, without a length prefix. The value is nil if the chunk has only
     /// nulls, contains NaN, or has a minimum or maximum that is too long.
     var bounds: (min: [UInt8], max: [UInt8])? {
-        guard var (min, max) = extremes, !hasNaN,
+        // Readers disagree about the position of NaN in the sort order.
+        guard let (min, max) = extremesWithSignedZeros, nanCount == 0,
             min.count <= Self.boundBytesMax, max.count <= Self.boundBytesMax
         else { return nil }
+        return (min, max)
+    }
+
+    /// The lowest and the highest value apart from NaN, of which a long value is only a prefix.
+    var extremesWithSignedZeros: (min: [UInt8], max: [UInt8])? {
+        guard var (min, max) = extremes else { return nil }
         // The values -0 and +0 compare as equal, so the specification requires -0 as a minimum and +0 as a maximum.
         if decodeFloatingPoint(min[...]) == 0 { min[min.count - 1] = 0x80 }
         if decodeFloatingPoint(max[...]) == 0 { max[max.count - 1] = 0 }
@@ -41,7 +47,7 @@ struct ColumnStatistics {
     mutating func updateBounds(_ whole: ArraySlice<UInt8>) {
         let value = whole.prefix(Self.boundBytesMax + 1)
         if decodeFloatingPoint(value)?.isNaN == true {
-            hasNaN = true
+            nanCount += 1
         } else if let (min, max) = extremes {
             if isLess(value, than: min[...]) {
                 extremes = (Array(value), max)
@@ -53,14 +59,25 @@ struct ColumnStatistics {
         }
     }
 
+    /// Adds the statistics of another chunk of the same column.
+    mutating func merge(_ other: Self) {
+        nullCount += other.nullCount
+        nanCount += other.nanCount
+        guard let (min, max) = other.extremes else { return }
+        updateBounds(min[...])
+        updateBounds(max[...])
+    }
+
     /// Compares two values in the sort order that the specification defines for the column's type.
     private func isLess(_ left: ArraySlice<UInt8>, than right: ArraySlice<UInt8>) -> Bool {
         switch type {
-        case .int32, .int64, .date, .timeMillis, .timestampMillis:
+        case .int32, .int64, .date, .timeMillis, .timestampMillis, .timeMicros, .timestampMicros:
             Self.decodeSignedInteger(left) < Self.decodeSignedInteger(right)
         case .float, .double: decodeFloatingPoint(left) ?? 0 < decodeFloatingPoint(right) ?? 0
+        case .decimal(let decimal) where decimal.isCompact && decimal.fixedSize == nil:
+            Self.decodeSignedInteger(left) < Self.decodeSignedInteger(right)
         case .decimal: UnscaledDecimal(left) < UnscaledDecimal(right)
-        case .boolean, .bytes, .string, .enumeration, .fixed: left.lexicographicallyPrecedes(right)
+        case .boolean, .bytes, .string, .enumeration, .fixed, .uuid: left.lexicographicallyPrecedes(right)
         }
     }
 
@@ -75,7 +92,7 @@ struct ColumnStatistics {
     }
 
     /// Decodes a little-endian two's complement integer of 4 or 8 bytes.
-    private static func decodeSignedInteger(_ bytes: ArraySlice<UInt8>) -> Int64 {
+    static func decodeSignedInteger(_ bytes: ArraySlice<UInt8>) -> Int64 {
         bytes.reversed().reduce(bytes[bytes.endIndex - 1] >= 0x80 ? -1 : 0) { $0 << 8 | Int64($1) }
     }
 }

@@ -23,4 +23,24 @@ package enum ParquetCodec: Int, CaseIterable, Sendable {
             throw ParquetError("A page could not be compressed: \(error).")
         }
     }
+
+    /// Decompresses a page whose header declares the decompressed size `size`.
+    func decompress(_ page: ArraySlice<UInt8>, size: Int) throws(ParquetError) -> [UInt8] {
+        if size == 0 { return [] }
+        let (input, output): (SharedBytes, SharedBytes)
+        input = SharedBytes(page)
+        do {
+            switch self {
+            case .uncompressed: output = input
+            case .snappy: output = try CompressionCodec.snappy.decompress(input, limit: size)
+            case .gzip: output = try CompressionCodec.gzip.decompress(input, limit: size)
+            case .zstd: output = try CompressionCodec.zstd.decompress(input, limit: size)
+            case .lz4Raw: output = try RawCompression.decompressLZ4(input, size: size)
+            }
+        } catch {
+            throw ParquetError("A page could not be decompressed: \(error).")
+        }
+        guard output.count == size else { throw .corrupt("a page has the wrong size") }
+        return output.array
+    }
 }

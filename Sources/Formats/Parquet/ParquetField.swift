@@ -4,8 +4,11 @@ package struct ParquetField: Hashable, Sendable {
     package let type: ParquetType
     /// Whether the field's value may be null.
     package let isOptional: Bool
+    /// The field ID, by which a table format finds the field after a rename.
+    package let id: Int32?
 
-    package init(_ name: String, _ type: ParquetType, isOptional: Bool = false) {
+    package init(_ name: String, _ type: ParquetType, isOptional: Bool = false, id: Int32? = nil) {
+        self.id = id
         self.name = name
         self.type = type
         self.isOptional = isOptional
@@ -17,8 +20,8 @@ package indirect enum ParquetType: Hashable, Sendable {
     case scalar(ParquetScalarType)
     /// A struct, which needs at least one field.
     case group([ParquetField])
-    case list(of: ParquetType, hasOptionalElements: Bool)
-    case map(keys: ParquetScalarType, values: ParquetType, hasOptionalValues: Bool)
+    case list(of: ParquetType, hasOptionalElements: Bool, elementID: Int32? = nil)
+    case map(keys: ParquetType, values: ParquetType, hasOptionalValues: Bool, keyID: Int32? = nil, valueID: Int32? = nil)
 }
 
 /// The type of a column, which combines one of Parquet's physical types with an optional logical type.
@@ -36,6 +39,12 @@ package enum ParquetScalarType: Hashable, Sendable {
     case timeMillis
     /// An `int64` value that counts the milliseconds since 1970-01-01T00:00:00Z.
     case timestampMillis
+    /// An `int64` value that counts the microseconds since midnight, without a time zone.
+    case timeMicros
+    /// An `int64` value that counts the microseconds since 1970-01-01T00:00:00, in UTC or without a time zone.
+    case timestampMicros(isAdjustedToUTC: Bool)
+    /// The 16 bytes of a UUID in big-endian order.
+    case uuid
     case decimal(ParquetDecimalType)
 }
 
@@ -55,10 +64,29 @@ package struct ParquetDecimalType: Hashable, Sendable {
     /// If true, the file declares a precision of at most 38 digits, which Spark, Trino and DuckDB support. The file
     /// declares the full precision only if the scale or a written value needs more than 38 digits.
     package var prefersPortablePrecision = false
+    /// Whether the column has the smallest physical type for its precision. Values of any length are then accepted.
+    private(set) var isCompact = false
 
     package init(precision: Int, scale: Int) {
         self.precision = precision
         self.scale = scale
+    }
+
+    /// Returns a type that is stored as `int32` up to 9 digits, as `int64` up to 18 digits, and otherwise as the
+    /// shortest fixed-length byte array.
+    package static func compact(precision: Int, scale: Int) -> Self {
+        var type = Self(precision: precision, scale: scale)
+        type.isCompact = true
+        if (19...precisionMax).contains(precision) {
+            type.fixedSize = UnscaledDecimal.byteCount(precision: precision)
+        }
+        return type
+    }
+
+    var physicalType: PhysicalType {
+        if fixedSize != nil { return .fixedLengthByteArray }
+        guard isCompact else { return .byteArray }
+        return precision <= 9 ? .int32 : .int64
     }
 }
 
@@ -70,7 +98,7 @@ package enum ParquetValue: Hashable, Sendable {
     case int64(Int64)
     case float(Float)
     case double(Double)
-    /// A value of the type `bytes`, `fixed` or `decimal`.
+    /// A value of the type `bytes`, `fixed`, `uuid` or `decimal`.
     case bytes([UInt8])
     /// A value of the type `string` or `enumeration`.
     case string(String)
@@ -80,7 +108,7 @@ package enum ParquetValue: Hashable, Sendable {
     case list([ParquetValue])
 }
 
-/// The reason why a schema or a row cannot be written, or why compression failed.
+/// The reason why a schema or a row cannot be written, or why a file cannot be read.
 package struct ParquetError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The error message, which is a complete sentence and never includes the data of a row.
     package let description: String

@@ -20,8 +20,16 @@ package struct ParquetRow: Sendable {
     /// The plain encoding of all values, except that byte arrays have no length and each boolean takes one byte.
     private(set) var values: [UInt8] = []
 
-    /// The approximate size of the row, both in memory and in an uncompressed file.
+    /// The approximate size of the row, in an uncompressed file.
     package var byteCount: Int { values.count + entries.count * MemoryLayout<Entry>.stride }
+
+    /// The memory that the row occupies as an element of an array. Unlike `byteCount`, it includes unused capacity,
+    /// the headers of two allocations, and the room that a growing array of rows reserves.
+    package var memorySize: Int {
+        let allocationOverhead = 48
+        return 2 * (MemoryLayout<Self>.stride + allocationOverhead) + values.capacity
+            + entries.capacity * MemoryLayout<Entry>.stride
+    }
 
     /// Creates a row from the values of the schema's top-level fields. Throws if a value does not match its field.
     package init(_ fields: [ParquetValue], schema: ParquetSchema) throws(ParquetError) {
@@ -78,6 +86,17 @@ package struct ParquetRow: Sendable {
         _ value: ParquetValue, as type: ParquetScalarType, at position: SchemaPosition
     ) throws(ParquetError) {
         switch (type, value) {
+        case (.decimal(let decimal), .bytes(let bytes))
+        where !bytes.isEmpty && (decimal.isCompact || bytes.count == decimal.fixedSize ?? bytes.count):
+            let number = UnscaledDecimal(bytes[...])
+            // Readers reject a whole file, or return wrong numbers, if one value exceeds the column's precision.
+            guard number.fits(precision: decimal.precision) else {
+                throw ParquetError(
+                    "\(position.fieldDescription) has a decimal with more than \(decimal.precision) digits."
+                )
+            }
+            appendDecimal(number, as: decimal)
+        case (.decimal, _): throw Self.typeMismatchError(value, at: position)
         case (.boolean, .boolean(let flag)): values.append(flag ? 1 : 0)
         case (_, .int32(let number)) where type.physicalType == .int32:
             values.appendLittleEndian(UInt64(UInt32(bitPattern: number)), count: 4)
@@ -89,18 +108,18 @@ package struct ParquetRow: Sendable {
         case (.string, .string(let text)), (.enumeration, .string(let text)): values += text.utf8
         case (.bytes, .bytes(let bytes)): values += bytes
         case (.fixed(let size), .bytes(let bytes)) where bytes.count == size: values += bytes
-        case (.decimal(let decimal), .bytes(let bytes))
-        where !bytes.isEmpty && bytes.count == decimal.fixedSize ?? bytes.count:
-            let number = UnscaledDecimal(bytes[...])
-            // Readers reject a whole file, or return wrong numbers, if one value exceeds the column's precision.
-            guard number.fits(precision: decimal.precision) else {
-                throw ParquetError(
-                    "\(position.fieldDescription) has a decimal with more than \(decimal.precision) digits."
-                )
-            }
-            values += decimal.fixedSize == nil ? number.bytes : bytes[...]
+        case (.uuid, .bytes(let bytes)) where bytes.count == 16: values += bytes
         default: throw Self.typeMismatchError(value, at: position)
         }
+    }
+
+    private mutating func appendDecimal(_ number: UnscaledDecimal, as type: ParquetDecimalType) {
+        guard type.isCompact, type.fixedSize == nil else {
+            return number.append(to: &values, size: type.fixedSize ?? number.bytes.count)
+        }
+        let start = values.count
+        number.append(to: &values, size: type.physicalType == .int32 ? 4 : 8)
+        values[start...].reverse()
     }
 
     private static func typeMismatchError(_ value: ParquetValue, at position: SchemaPosition)

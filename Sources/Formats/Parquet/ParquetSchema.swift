@@ -17,7 +17,7 @@ package struct ParquetSchema: Sendable {
     package init(name: String, fields: [ParquetField]) throws(ParquetError) {
         var builder = SchemaTreeBuilder()
         root = try builder.makeNode(
-            name, .group(fields), .required, at: SchemaPosition(path: []))
+            ParquetField(name, .group(fields)), .required, at: SchemaPosition(path: []))
         columns = builder.columns
     }
 }
@@ -39,6 +39,7 @@ struct SchemaPosition: Sendable {
 
 /// The type and the position of one column.
 struct ColumnDescriptor: Sendable {
+    let id: Int32?
     let type: ParquetScalarType
     let position: SchemaPosition
 }
@@ -58,6 +59,7 @@ struct SchemaNode: Sendable {
     }
 
     let name: String
+    let id: Int32?
     let kind: Kind
     let repetition: Repetition
     let position: SchemaPosition
@@ -71,16 +73,16 @@ private struct SchemaTreeBuilder {
     private(set) var columns: [ColumnDescriptor] = []
 
     mutating func makeNode(
-        _ name: String, _ type: ParquetType, _ repetition: SchemaNode.Repetition,
+        _ field: ParquetField, _ repetition: SchemaNode.Repetition,
         at position: SchemaPosition
     ) throws(ParquetError) -> SchemaNode {
         let firstColumn = columns.count
         let kind: SchemaNode.Kind
         var children: [SchemaNode] = []
-        switch type {
+        switch field.type {
         case .scalar(let scalar):
             kind = .scalar(scalar)
-            try addColumn(scalar, at: position)
+            try addColumn(scalar, id: field.id, at: position)
         case .group(let fields):
             kind = .group
             guard !fields.isEmpty else {
@@ -88,38 +90,38 @@ private struct SchemaTreeBuilder {
             }
             for field in fields {
                 let repetition: SchemaNode.Repetition = field.isOptional ? .optional : .required
-                children.append(try makeChildNode(field.name, field.type, repetition, of: position))
+                children.append(try makeChildNode(field, repetition, of: position))
             }
-        case .list(let type, let isOptional):
+        case .list(let type, let isOptional, let id):
             kind = .list
-            let element = ParquetField("element", type, isOptional: isOptional)
-            children = [try makeChildNode("list", .group([element]), .repeated, of: position)]
-        case .map(let keys, let values, let isOptional):
+            let element = ParquetField("element", type, isOptional: isOptional, id: id)
+            children = [try makeChildNode(ParquetField("list", .group([element])), .repeated, of: position)]
+        case .map(let keys, let values, let isOptional, let keyID, let valueID):
             kind = .map
             let entry = [
-                ParquetField("key", .scalar(keys)),
-                ParquetField("value", values, isOptional: isOptional),
+                ParquetField("key", keys, id: keyID),
+                ParquetField("value", values, isOptional: isOptional, id: valueID),
             ]
-            children = [try makeChildNode("key_value", .group(entry), .repeated, of: position)]
+            children = [try makeChildNode(ParquetField("key_value", .group(entry)), .repeated, of: position)]
         }
         return SchemaNode(
-            name: name, kind: kind, repetition: repetition, position: position, children: children,
+            name: field.name, id: field.id, kind: kind, repetition: repetition, position: position, children: children,
             columns: firstColumn..<columns.count)
     }
 
     private mutating func makeChildNode(
-        _ name: String, _ type: ParquetType, _ repetition: SchemaNode.Repetition,
+        _ field: ParquetField, _ repetition: SchemaNode.Repetition,
         of parent: SchemaPosition
     ) throws(ParquetError) -> SchemaNode {
         guard parent.path.count < ParquetSchema.depthMax else { throw .tooDeep }
         var position = parent
-        position.path.append(name)
+        position.path.append(field.name)
         if repetition != .required { position.definitionLevel += 1 }
         if repetition == .repeated { position.repetitionLevel += 1 }
-        return try makeNode(name, type, repetition, at: position)
+        return try makeNode(field, repetition, at: position)
     }
 
-    private mutating func addColumn(_ type: ParquetScalarType, at position: SchemaPosition)
+    private mutating func addColumn(_ type: ParquetScalarType, id: Int32?, at position: SchemaPosition)
         throws(ParquetError)
     {
         guard columns.count < ParquetSchema.columnsMax else { throw .tooManyColumns }
@@ -135,7 +137,7 @@ private struct SchemaTreeBuilder {
                     + "\(decimal.scale). The precision must be from 1 to \(ParquetDecimalType.precisionMax), "
                     + "and the scale from 0 to the precision.")
         }
-        columns.append(ColumnDescriptor(type: type, position: position))
+        columns.append(ColumnDescriptor(id: id, type: type, position: position))
     }
 }
 
@@ -162,17 +164,18 @@ extension ParquetScalarType {
         switch self {
         case .boolean: .boolean
         case .int32, .date, .timeMillis: .int32
-        case .int64, .timestampMillis: .int64
+        case .int64, .timestampMillis, .timeMicros, .timestampMicros: .int64
         case .float: .float
         case .double: .double
         case .bytes, .string, .enumeration: .byteArray
-        case .fixed: .fixedLengthByteArray
-        case .decimal(let decimal): decimal.fixedSize == nil ? .byteArray : .fixedLengthByteArray
+        case .fixed, .uuid: .fixedLengthByteArray
+        case .decimal(let decimal): decimal.physicalType
         }
     }
 
     /// The length of each value if the physical type is `fixedLengthByteArray`, and otherwise nil.
     var fixedSize: Int? {
+        if case .uuid = self { return 16 }
         if case .fixed(let size) = self { return size }
         if case .decimal(let decimal) = self { return decimal.fixedSize }
         return nil

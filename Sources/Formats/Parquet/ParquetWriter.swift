@@ -11,7 +11,7 @@
 ///
 /// The methods throw only if compression fails or the footer is too large. The caller must then discard the file.
 package struct ParquetWriter {
-    private static let magic = Array("PAR1".utf8)
+    static let magic = Array("PAR1".utf8)
     /// The value of `created_by`, in the form that readers parse. Increase the version after fixing a bug in the
     /// output, so that readers can recognize the affected files.
     private static let writerName = "martlet-parquet version 1.0.0"
@@ -27,6 +27,11 @@ package struct ParquetWriter {
     private var rowGroups: [ThriftValue] = []
     private var rowGroupsSize = 0
     private var wideDecimalColumns: Set<Int> = []
+
+    /// The statistics of each column over the emitted row groups, which is the whole file after `finish`.
+    package private(set) var statistics: [ParquetColumnStatistics]
+    /// The position in the file of each emitted row group.
+    package private(set) var rowGroupOffsets: [Int] = []
 
     /// The memory in bytes that the open row group uses, and that `endRowGroup` frees.
     package private(set) var rowGroupMemorySize = 0
@@ -47,6 +52,7 @@ package struct ParquetWriter {
         self.codec = codec
         self.rowGroupBytes = rowGroupBytes
         self.metadata = metadata
+        statistics = schema.columns.map(ParquetColumnStatistics.init)
         chunks = schema.columns.map { ColumnChunkWriter($0, codec: codec) }
     }
 
@@ -71,11 +77,13 @@ package struct ParquetWriter {
         }
         guard openRowCount > 0 else { return }
         let start = fileSize
+        rowGroupOffsets.append(start)
         var (columns, uncompressedSize): ([ThriftValue], Int) = ([], 0)
         for index in chunks.indices {
             let countBefore = output.count
             let chunk = try chunks[index].finish(at: fileSize, into: &output)
             fileSize += output.count - countBefore
+            statistics[index].add(chunks[index], size: output.count - countBefore)
             columns.append(chunk.metadata)
             uncompressedSize += chunk.uncompressedSize
             if chunks[index].hasWideDecimal { wideDecimalColumns.insert(index) }

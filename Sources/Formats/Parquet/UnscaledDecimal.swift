@@ -29,6 +29,15 @@ struct UnscaledDecimal: Comparable {
         bytes = encoded[start...]
     }
 
+    /// Returns the number of bytes that every integer of `precision` digits fits in.
+    static func byteCount(precision: Int) -> Int { powersOfTen[precision].bytes.count }
+
+    /// Appends the integer to `output`, with its sign extended to `size` bytes.
+    func append(to output: inout [UInt8], size: Int) {
+        output += repeatElement(isNegative ? 0xFF : 0, count: size - bytes.count)
+        output += bytes
+    }
+
     private var isNegative: Bool { bytes[bytes.startIndex] >= 0x80 }
 
     /// Returns true if the integer has at most `precision` decimal digits.

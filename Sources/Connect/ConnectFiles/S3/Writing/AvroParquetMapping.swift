@@ -51,7 +51,7 @@ struct AvroParquetMapping {
                 hasOptionalElements: isNullable(items))
         case .map(let values):
             return .map(
-                keys: .string, values: try parquetType(of: values, depth: depth + 1),
+                keys: .scalar(.string), values: try parquetType(of: values, depth: depth + 1),
                 hasOptionalValues: isNullable(values))
         case .null, .boolean, .int, .long, .float, .double, .bytes, .string, .enumeration, .fixed:
             break
