@@ -43,8 +43,12 @@ enum LZ4 {
     }
 
     /// Decompresses one LZ4 block without a frame. A byte of a block expands to at most 255 bytes.
-    static func decompressRaw(_ bytes: SharedBytes, size: Int) throws(CompressionError) -> SharedBytes {
-        guard size >= 0, size <= min(bytes.count * 255, Int(LZ4_MAX_INPUT_SIZE)) else { throw .corrupt(.lz4) }
+    static func decompressRaw(_ bytes: SharedBytes, size: Int) throws(CompressionError)
+        -> SharedBytes
+    {
+        guard size >= 0, size <= min(bytes.count * 255, Int(LZ4_MAX_INPUT_SIZE)) else {
+            throw .corrupt(.lz4)
+        }
         let storage = ByteStorage(capacity: size)
         // SAFETY: the library reads `bytes`, and writes at most `size` bytes into a buffer of that size.
         let written = unsafe bytes.withUnsafeBytes { input in

@@ -29,7 +29,9 @@ public enum RawCompression {
     }
 
     /// Decompresses one LZ4 block, whose decompressed size must be exactly `size` bytes.
-    public static func decompressLZ4(_ bytes: SharedBytes, size: Int) throws(CompressionError) -> SharedBytes {
+    public static func decompressLZ4(_ bytes: SharedBytes, size: Int) throws(CompressionError)
+        -> SharedBytes
+    {
         try checkSize(bytes, .lz4)
         return try LZ4.decompressRaw(bytes, size: size)
     }

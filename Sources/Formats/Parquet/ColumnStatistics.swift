@@ -77,7 +77,8 @@ struct ColumnStatistics {
         case .decimal(let decimal) where decimal.isCompact && decimal.fixedSize == nil:
             Self.decodeSignedInteger(left) < Self.decodeSignedInteger(right)
         case .decimal: UnscaledDecimal(left) < UnscaledDecimal(right)
-        case .boolean, .bytes, .string, .enumeration, .fixed, .uuid: left.lexicographicallyPrecedes(right)
+        case .boolean, .bytes, .string, .enumeration, .fixed, .uuid:
+            left.lexicographicallyPrecedes(right)
         }
     }
 

@@ -21,7 +21,9 @@ package indirect enum ParquetType: Hashable, Sendable {
     /// A struct, which needs at least one field.
     case group([ParquetField])
     case list(of: ParquetType, hasOptionalElements: Bool, elementID: Int32? = nil)
-    case map(keys: ParquetType, values: ParquetType, hasOptionalValues: Bool, keyID: Int32? = nil, valueID: Int32? = nil)
+    case map(
+        keys: ParquetType, values: ParquetType, hasOptionalValues: Bool, keyID: Int32? = nil,
+        valueID: Int32? = nil)
 }
 
 /// The type of a column, which combines one of Parquet's physical types with an optional logical type.

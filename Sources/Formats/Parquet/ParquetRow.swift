@@ -87,7 +87,8 @@ package struct ParquetRow: Sendable {
     ) throws(ParquetError) {
         switch (type, value) {
         case (.decimal(let decimal), .bytes(let bytes))
-        where !bytes.isEmpty && (decimal.isCompact || bytes.count == decimal.fixedSize ?? bytes.count):
+        where !bytes.isEmpty
+            && (decimal.isCompact || bytes.count == decimal.fixedSize ?? bytes.count):
             let number = UnscaledDecimal(bytes[...])
             // Readers reject a whole file, or return wrong numbers, if one value exceeds the column's precision.
             guard number.fits(precision: decimal.precision) else {

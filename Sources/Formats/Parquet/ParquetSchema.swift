@@ -95,17 +95,22 @@ private struct SchemaTreeBuilder {
         case .list(let type, let isOptional, let id):
             kind = .list
             let element = ParquetField("element", type, isOptional: isOptional, id: id)
-            children = [try makeChildNode(ParquetField("list", .group([element])), .repeated, of: position)]
+            children = [
+                try makeChildNode(ParquetField("list", .group([element])), .repeated, of: position)
+            ]
         case .map(let keys, let values, let isOptional, let keyID, let valueID):
             kind = .map
             let entry = [
                 ParquetField("key", keys, id: keyID),
                 ParquetField("value", values, isOptional: isOptional, id: valueID),
             ]
-            children = [try makeChildNode(ParquetField("key_value", .group(entry)), .repeated, of: position)]
+            children = [
+                try makeChildNode(ParquetField("key_value", .group(entry)), .repeated, of: position)
+            ]
         }
         return SchemaNode(
-            name: field.name, id: field.id, kind: kind, repetition: repetition, position: position, children: children,
+            name: field.name, id: field.id, kind: kind, repetition: repetition, position: position,
+            children: children,
             columns: firstColumn..<columns.count)
     }
 
@@ -121,7 +126,9 @@ private struct SchemaTreeBuilder {
         return try makeNode(field, repetition, at: position)
     }
 
-    private mutating func addColumn(_ type: ParquetScalarType, id: Int32?, at position: SchemaPosition)
+    private mutating func addColumn(
+        _ type: ParquetScalarType, id: Int32?, at position: SchemaPosition
+    )
         throws(ParquetError)
     {
         guard columns.count < ParquetSchema.columnsMax else { throw .tooManyColumns }

@@ -72,7 +72,9 @@ struct ByteCursor: Sendable {
 extension ParquetError {
     static let truncated = corrupt("a page or the footer ends too early")
 
-    static func corrupt(_ reason: String) -> Self { Self("The Parquet file is corrupt: \(reason).") }
+    static func corrupt(_ reason: String) -> Self {
+        Self("The Parquet file is corrupt: \(reason).")
+    }
 
     static func unsupported(_ feature: String) -> Self {
         Self("The Parquet file has \(feature), which is not supported.")

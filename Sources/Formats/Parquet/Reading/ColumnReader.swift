@@ -10,14 +10,17 @@ struct ColumnReader: Sendable {
     /// The levels of the current entry, or nil if all loaded entries have been consumed.
     private(set) var levels: (repetition: Int, definition: Int)?
 
-    init(_ column: ProjectedColumn, source: PageReader) { (self.column, self.source) = (column, source) }
+    init(_ column: ProjectedColumn, source: PageReader) {
+        (self.column, self.source) = (column, source)
+    }
 
     var memorySize: Int { source.memorySize + pagesSize }
     var isAtEnd: Bool { levels == nil && source.entryCount == 0 }
 
     /// The number of rows that are loaded completely. The last row of a repeated column may continue in the next page.
     var loadedRowCount: Int {
-        column.position.repetitionLevel > 0 && source.entryCount > 0 ? max(rowStartCount - 1, 0) : rowStartCount
+        column.position.repetitionLevel > 0 && source.entryCount > 0
+            ? max(rowStartCount - 1, 0) : rowStartCount
     }
 
     /// Loads pages until a whole row is loaded, using at most `bytesMax` bytes of memory.
@@ -48,18 +51,25 @@ struct ColumnReader: Sendable {
     /// Appends the converted value of the current entry to `output`, and advances.
     mutating func appendValue(to output: inout [UInt8]) throws(ParquetError) {
         let start = output.count
-        guard hasValue, try pages[0].values?.appendNext(to: &output) != nil else { throw .inconsistentLevels }
+        guard hasValue, try pages[0].values?.appendNext(to: &output) != nil else {
+            throw .inconsistentLevels
+        }
         try column.type?.convert(&output, from: start)
         try advance()
     }
 
     /// Moves to the next entry without decoding a value.
     mutating func advance() throws(ParquetError) {
-        while !pages.isEmpty, pages[0].entryCount == 0 { pagesSize -= pages.removeFirst().memorySize }
+        while !pages.isEmpty, pages[0].entryCount == 0 {
+            pagesSize -= pages.removeFirst().memorySize
+        }
         guard !pages.isEmpty else { return levels = nil }
         pages[0].entryCount -= 1
-        let (repetition, definition) = (try pages[0].repetitionLevels.next(), try pages[0].definitionLevels.next())
-        guard repetition <= column.position.repetitionLevel, definition <= column.position.definitionLevel
+        let (repetition, definition) = (
+            try pages[0].repetitionLevels.next(), try pages[0].definitionLevels.next()
+        )
+        guard repetition <= column.position.repetitionLevel,
+            definition <= column.position.definitionLevel
         else { throw .inconsistentLevels }
         levels = (repetition, definition)
     }

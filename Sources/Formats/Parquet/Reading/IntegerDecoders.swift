@@ -61,7 +61,8 @@ struct DeltaDecoder: Sendable {
             return value
         }
         if index == miniblockSize { try startMiniblock() }
-        value &+= minimumDelta &+ Int64(bitPattern: try miniblock.bits(at: index * width, width: width))
+        value &+=
+            minimumDelta &+ Int64(bitPattern: try miniblock.bits(at: index * width, width: width))
         index += 1
         return value
     }

@@ -28,20 +28,28 @@ struct PageReader: Sendable {
     private(set) var entryCount: Int
 
     /// - Parameter chunk: A cursor at the `ColumnChunk` struct.
-    init(_ column: ProjectedColumn, chunk: ByteCursor, fileSize: Int, rangeBytes: Int) throws(ParquetError) {
+    init(_ column: ProjectedColumn, chunk: ByteCursor, fileSize: Int, rangeBytes: Int)
+        throws(ParquetError)
+    {
         var cursor = chunk
         let chunk = try ThriftStruct(&cursor)
         guard try chunk.string(1) ?? "" == "", let metadata = try chunk.child(3) else {
             throw .unsupported("a column that is encrypted or in another file")
         }
         let code = try metadata.count(4)
-        guard let codec = ParquetCodec(rawValue: code) else { throw .unsupported("the compression codec \(code)") }
+        guard let codec = ParquetCodec(rawValue: code) else {
+            throw .unsupported("the compression codec \(code)")
+        }
         var start = try metadata.count(9)
-        if let dictionaryStart = try metadata.integer(11), dictionaryStart > 0 { start = min(start, dictionaryStart) }
+        if let dictionaryStart = try metadata.integer(11), dictionaryStart > 0 {
+            start = min(start, dictionaryStart)
+        }
         unread = start..<start + (try metadata.count(7))
         entryCount = try metadata.count(5)
         (self.column, self.codec, self.rangeBytes) = (column, codec, rangeBytes)
-        guard unread.upperBound <= fileSize else { throw .corrupt("a column chunk is outside the file") }
+        guard unread.upperBound <= fileSize else {
+            throw .corrupt("a column chunk is outside the file")
+        }
     }
 
     var memorySize: Int { buffer.bytes.count + (dictionary?.memorySize ?? 0) }
@@ -51,13 +59,16 @@ struct PageReader: Sendable {
         while true {
             let header = try await readHeader(from: file)
             let (size, storedSize) = (try header.count(2), try header.count(3))
-            guard max(size, storedSize) <= bytesMax - memorySize else { throw ParquetError.pagesTooLarge }
+            guard max(size, storedSize) <= bytesMax - memorySize else {
+                throw ParquetError.pagesTooLarge
+            }
             try await fill(storedSize, from: file)
             let stored = try buffer.split(storedSize)
             // The buffer of a large page is freed together with the compressed page.
             if storedSize > rangeBytes { buffer = ByteCursor(Array(Self.rest(of: buffer))) }
             if let checksum = try header.integer(4),
-                UInt32(truncatingIfNeeded: checksum) != RawCompression.crc32(of: Self.rest(of: stored))
+                UInt32(truncatingIfNeeded: checksum)
+                    != RawCompression.crc32(of: Self.rest(of: stored))
             {
                 throw ParquetError.corrupt("a page has the wrong checksum")
             }
@@ -91,32 +102,48 @@ struct PageReader: Sendable {
                 buffer = cursor
                 return header
             } catch {
-                guard error == .truncated, !unread.isEmpty, buffer.remaining < Self.headerBytesMax else { throw error }
+                guard error == .truncated, !unread.isEmpty, buffer.remaining < Self.headerBytesMax
+                else { throw error }
             }
             try await fill(2 * buffer.remaining + 1, from: file)
         }
     }
 
-    private mutating func readDictionary(_ header: ThriftStruct, stored: ByteCursor, size: Int) throws(ParquetError) {
+    private mutating func readDictionary(_ header: ThriftStruct, stored: ByteCursor, size: Int)
+        throws(ParquetError)
+    {
         guard let type = column.type else { return }
         guard dictionary == nil, type.physical != .boolean, let fields = try header.child(7),
             [0, 2].contains(try fields.count(2))
         else { throw .corrupt("a dictionary page is invalid") }
         dictionary = try DictionaryPage(
-            codec.decompress(Self.rest(of: stored), size: size), count: fields.count(1), valueSize: type.valueSize)
+            codec.decompress(Self.rest(of: stored), size: size), count: fields.count(1),
+            valueSize: type.valueSize)
     }
 
-    private mutating func dataPage(_ header: ThriftStruct, stored: ByteCursor, size: Int) throws(ParquetError) -> DataPage {
+    private mutating func dataPage(_ header: ThriftStruct, stored: ByteCursor, size: Int)
+        throws(ParquetError) -> DataPage
+    {
         let isVersion2 = try header.count(1) == 3
-        guard let fields = try header.child(isVersion2 ? 8 : 5) else { throw .corrupt("a page header is incomplete") }
+        guard let fields = try header.child(isVersion2 ? 8 : 5) else {
+            throw .corrupt("a page header is incomplete")
+        }
         let count = try fields.count(1)
-        guard count <= min(entryCount, Self.entriesMax) else { throw .corrupt("a page has too many values") }
+        guard count <= min(entryCount, Self.entriesMax) else {
+            throw .corrupt("a page has too many values")
+        }
         entryCount -= count
-        var body = isVersion2 ? stored : ByteCursor(try codec.decompress(Self.rest(of: stored), size: size))
-        func levels(maximum: UInt8, lengthID: Int, encodingID: Int) throws(ParquetError) -> HybridDecoder {
+        var body =
+            isVersion2
+            ? stored : ByteCursor(try codec.decompress(Self.rest(of: stored), size: size))
+        func levels(maximum: UInt8, lengthID: Int, encodingID: Int) throws(ParquetError)
+            -> HybridDecoder
+        {
             var length = isVersion2 ? try fields.count(lengthID) : 0
             if !isVersion2, maximum > 0 {
-                guard try fields.count(encodingID) == 3 else { throw .unsupported("bit-packed levels") }
+                guard try fields.count(encodingID) == 3 else {
+                    throw .unsupported("bit-packed levels")
+                }
                 length = try body.unsigned(size: 4)
             }
             // The copy lets a page of version 2 free its compressed values.
@@ -124,8 +151,10 @@ struct PageReader: Sendable {
             return try HybridDecoder(encoded, bitWidth: HybridEncoding.bitWidth(for: Int(maximum)))
         }
         var page = DataPage(
-            repetitionLevels: try levels(maximum: column.position.repetitionLevel, lengthID: 6, encodingID: 4),
-            definitionLevels: try levels(maximum: column.position.definitionLevel, lengthID: 5, encodingID: 3),
+            repetitionLevels: try levels(
+                maximum: column.position.repetitionLevel, lengthID: 6, encodingID: 4),
+            definitionLevels: try levels(
+                maximum: column.position.definitionLevel, lengthID: 5, encodingID: 3),
             entryCount: count, memorySize: size + MemoryLayout<DataPage>.stride)
         guard let type = column.type, body.remaining > 0 else { return page }
         if isVersion2 {
@@ -135,11 +164,13 @@ struct PageReader: Sendable {
             body = ByteCursor(try codec.decompress(Self.rest(of: body), size: valuesSize))
         }
         guard body.remaining > 0 else { return page }
-        page.values = try ValueDecoder(body, code: fields.count(isVersion2 ? 4 : 2), type: type, dictionary: dictionary)
+        page.values = try ValueDecoder(
+            body, code: fields.count(isVersion2 ? 4 : 2), type: type, dictionary: dictionary)
         return page
     }
 }
 
 extension ParquetError {
-    static let pagesTooLarge = unsupported("pages that need more than \(ParquetRowReader.memoryMax) bytes at once")
+    static let pagesTooLarge = unsupported(
+        "pages that need more than \(ParquetRowReader.memoryMax) bytes at once")
 }

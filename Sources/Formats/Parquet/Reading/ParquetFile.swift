@@ -22,7 +22,9 @@ package struct ParquetFile: Sendable {
     private let tail: [UInt8]
 
     /// Reads the footer of a file of `size` bytes. A file without field IDs gets them from `nameMapping`.
-    package init(size: Int, nameMapping: [ParquetNameMapping]? = nil, source: @escaping Source) async throws {
+    package init(size: Int, nameMapping: [ParquetNameMapping]? = nil, source: @escaping Source)
+        async throws
+    {
         guard size >= 12 else { throw ParquetError.truncated }
         let tail = try await Self.read(max(size - Self.rangeBytes, 0)..<size, from: source)
         guard tail.suffix(4).elementsEqual(ParquetWriter.magic) else {
@@ -60,7 +62,9 @@ package struct ParquetFile: Sendable {
 
     private static func read(_ range: Range<Int>, from source: Source) async throws -> [UInt8] {
         let bytes = try await source(range)
-        guard bytes.count == range.count else { throw ParquetError("The Parquet file is shorter than expected.") }
+        guard bytes.count == range.count else {
+            throw ParquetError("The Parquet file is shorter than expected.")
+        }
         return bytes
     }
 }

@@ -13,7 +13,8 @@ package struct ParquetKey: Hashable, Sendable {
                 endValue(from: nil)
                 continue
             case .boolean(let flag): bytes.append(flag ? 1 : 0)
-            case .int32(let number): bytes.appendLittleEndian(UInt64(truncatingIfNeeded: number), count: 4)
+            case .int32(let number):
+                bytes.appendLittleEndian(UInt64(truncatingIfNeeded: number), count: 4)
             case .int64(let number): bytes.appendLittleEndian(UInt64(bitPattern: number), count: 8)
             case .float(let number): bytes.appendLittleEndian(UInt64(number.bitPattern), count: 4)
             case .double(let number): bytes.appendLittleEndian(number.bitPattern, count: 8)

@@ -27,7 +27,9 @@ package struct ParquetRowReader: Sendable {
     package private(set) var position = 0
 
     /// Creates a reader of `fields`. A field that the file lacks has the value for its ID in `defaults`, or is null.
-    package init(_ file: ParquetFile, fields: [ParquetField], defaults: [Int32: ParquetValue] = [:]) throws(ParquetError) {
+    package init(_ file: ParquetFile, fields: [ParquetField], defaults: [Int32: ParquetValue] = [:])
+        throws(ParquetError)
+    {
         var projection = Projection(matchesByID: file.matchesByID, defaults: defaults)
         root = try projection.project(.group(fields), isOptional: false, from: file.root)
         (self.file, projectedColumns, rowGroups) = (file, projection.columns, file.rowGroups[...])
@@ -42,7 +44,9 @@ package struct ParquetRowReader: Sendable {
 
     /// Calls `body` with the position and the key of each remaining row. The key consists of the requested scalar
     /// fields in depth-first order, which must not be in a list or a map. The scan does not allocate for each row.
-    package mutating func scanKeys(_ body: (_ position: Int, ParquetKey) throws -> Void) async throws {
+    package mutating func scanKeys(_ body: (_ position: Int, ParquetKey) throws -> Void)
+        async throws
+    {
         var key = ParquetKey([])
         var parts: [KeyPart] = []
         try Self.appendKeyParts(of: root, to: &parts)
@@ -62,15 +66,20 @@ package struct ParquetRowReader: Sendable {
         case skipped(Int, repetitionLevel: UInt8)
     }
 
-    private static func appendKeyParts(of field: ProjectedField, to parts: inout [KeyPart]) throws(ParquetError) {
+    private static func appendKeyParts(of field: ProjectedField, to parts: inout [KeyPart])
+        throws(ParquetError)
+    {
         switch field.kind {
-        case .list, .constant(.group), .constant(.list): throw ParquetError("A key must consist of scalar fields.")
+        case .list, .constant(.group), .constant(.list):
+            throw ParquetError("A key must consist of scalar fields.")
         case .constant(let value): parts.append(.constant(ParquetKey([value])))
         case .scalar: parts.append(.column(field.columns.lowerBound))
         case .group:
             for child in field.children { try appendKeyParts(of: child, to: &parts) }
             if field.children.allSatisfy(\.columns.isEmpty) {
-                parts.append(.skipped(field.columns.lowerBound, repetitionLevel: field.position.repetitionLevel))
+                parts.append(
+                    .skipped(
+                        field.columns.lowerBound, repetitionLevel: field.position.repetitionLevel))
             }
         }
     }
@@ -81,7 +90,11 @@ package struct ParquetRowReader: Sendable {
         case .skipped(let index, let level): try skipEntries(ofColumn: index, above: level)
         case .column(let index):
             let start = columns[index].hasValue ? key.bytes.count : nil
-            if start == nil { try columns[index].advance() } else { try columns[index].appendValue(to: &key.bytes) }
+            if start == nil {
+                try columns[index].advance()
+            } else {
+                try columns[index].appendValue(to: &key.bytes)
+            }
             key.endValue(from: start)
         }
     }
@@ -118,7 +131,8 @@ package struct ParquetRowReader: Sendable {
         let rangeBytes = min(ParquetFile.rangeBytes, Self.readAheadBytes / projectedColumns.count)
         for column in projectedColumns {
             guard column.index < chunks.count else { throw .corrupt("a column chunk is missing") }
-            let pages = try PageReader(column, chunk: chunks[column.index], fileSize: file.size, rangeBytes: rangeBytes)
+            let pages = try PageReader(
+                column, chunk: chunks[column.index], fileSize: file.size, rangeBytes: rangeBytes)
             columns.append(ColumnReader(column, source: pages))
         }
         return true
@@ -131,10 +145,13 @@ package struct ParquetRowReader: Sendable {
 
     private mutating func read(_ field: ProjectedField) throws(ParquetError) -> ParquetValue {
         rowBytes += MemoryLayout<ParquetValue>.stride
-        guard rowBytes <= Self.memoryMax else { throw .unsupported("a row of more than \(Self.memoryMax) bytes") }
+        guard rowBytes <= Self.memoryMax else {
+            throw .unsupported("a row of more than \(Self.memoryMax) bytes")
+        }
         if try skipIfAbsent(field.position, in: field.columns) {
             guard field.isOptional else {
-                throw ParquetError("\(field.position.fieldDescription) is null, but is not optional.")
+                throw ParquetError(
+                    "\(field.position.fieldDescription) is null, but is not optional.")
             }
             return .null
         }
@@ -151,23 +168,29 @@ package struct ParquetRowReader: Sendable {
             var elements: [ParquetValue] = []
             repeat {
                 elements.append(try read(field.children[0]))
-            } while columns[field.columns.lowerBound].levels?.repetition == Int(repeated.repetitionLevel)
+            } while columns[field.columns.lowerBound].levels?.repetition
+                == Int(repeated.repetitionLevel)
             return .list(elements)
         }
     }
 
-    private mutating func readFields(of group: ProjectedField) throws(ParquetError) -> [ParquetValue] {
+    private mutating func readFields(of group: ProjectedField) throws(ParquetError)
+        -> [ParquetValue]
+    {
         var values: [ParquetValue] = []
         values.reserveCapacity(group.children.count)
         for child in group.children { values.append(try read(child)) }
         if group.children.allSatisfy(\.columns.isEmpty) {
-            try skipEntries(ofColumn: group.columns.lowerBound, above: group.position.repetitionLevel)
+            try skipEntries(
+                ofColumn: group.columns.lowerBound, above: group.position.repetitionLevel)
         }
         return values
     }
 
     /// Consumes one entry of each column and returns true if the field at `position` is null or has no element.
-    private mutating func skipIfAbsent(_ position: SchemaPosition, in indexes: Range<Int>) throws(ParquetError) -> Bool {
+    private mutating func skipIfAbsent(_ position: SchemaPosition, in indexes: Range<Int>)
+        throws(ParquetError) -> Bool
+    {
         guard let first = indexes.first else { return false }
         guard let level = columns[first].levels?.definition else { throw .inconsistentLevels }
         guard level < position.definitionLevel else { return false }
@@ -179,7 +202,8 @@ package struct ParquetRowReader: Sendable {
     }
 
     /// Consumes the current entry, and the following entries that repeat a field deeper than `level`.
-    private mutating func skipEntries(ofColumn index: Int, above level: UInt8) throws(ParquetError) {
+    private mutating func skipEntries(ofColumn index: Int, above level: UInt8) throws(ParquetError)
+    {
         repeat { try columns[index].advance() } while columns[index].levels?.repetition ?? 0 > level
     }
 }

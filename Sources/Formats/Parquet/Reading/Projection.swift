@@ -31,14 +31,17 @@ struct Projection {
     let defaults: [Int32: ParquetValue]
     var columns: [ProjectedColumn] = []
 
-    mutating func project(_ type: ParquetType, isOptional: Bool, from stored: StoredField) throws(ParquetError) -> ProjectedField {
+    mutating func project(_ type: ParquetType, isOptional: Bool, from stored: StoredField)
+        throws(ParquetError) -> ProjectedField
+    {
         let first = columns.count
         let kind: ProjectedField.Kind
         var children: [ProjectedField] = []
         switch type {
         case .scalar(let scalar):
             let type = try StoredType(stored, as: scalar)
-            columns.append(ProjectedColumn(index: stored.firstColumn, position: stored.position, type: type))
+            columns.append(
+                ProjectedColumn(index: stored.firstColumn, position: stored.position, type: type))
             kind = .scalar(type)
         case .group(let fields):
             guard !stored.children.isEmpty else { throw .mismatch(stored) }
@@ -47,27 +50,44 @@ struct Projection {
             if columns.count == first {
                 var leaf = stored
                 while let child = leaf.children.first { leaf = child }
-                columns.append(ProjectedColumn(index: leaf.firstColumn, position: leaf.position, type: nil))
+                columns.append(
+                    ProjectedColumn(index: leaf.firstColumn, position: leaf.position, type: nil))
             }
         case .list(let element, let isOptional, _):
             guard let repeated = stored.repeatedChild else { throw .mismatch(stored) }
             kind = .list(repeated: repeated.position)
-            children = [try project(element, isOptional: isOptional, from: repeated.isListElement ? repeated : repeated.children[0])]
+            children = [
+                try project(
+                    element, isOptional: isOptional,
+                    from: repeated.isListElement ? repeated : repeated.children[0])
+            ]
         case .map(let keys, let values, let isOptional, _, _):
-            guard let repeated = stored.repeatedChild, repeated.children.count == 2 else { throw .mismatch(stored) }
+            guard let repeated = stored.repeatedChild, repeated.children.count == 2 else {
+                throw .mismatch(stored)
+            }
             kind = .list(repeated: repeated.position)
             let entry = [
                 try project(keys, isOptional: false, from: repeated.children[0]),
                 try project(values, isOptional: isOptional, from: repeated.children[1]),
             ]
-            children = [ProjectedField(kind: .group, isOptional: false, position: repeated.position, columns: first..<columns.count, children: entry)]
+            children = [
+                ProjectedField(
+                    kind: .group, isOptional: false, position: repeated.position,
+                    columns: first..<columns.count, children: entry)
+            ]
         }
-        return ProjectedField(kind: kind, isOptional: isOptional, position: stored.position, columns: first..<columns.count, children: children)
+        return ProjectedField(
+            kind: kind, isOptional: isOptional, position: stored.position,
+            columns: first..<columns.count, children: children)
     }
 
-    private mutating func project(_ field: ParquetField, within parent: StoredField) throws(ParquetError) -> ProjectedField {
+    private mutating func project(_ field: ParquetField, within parent: StoredField)
+        throws(ParquetError) -> ProjectedField
+    {
         let byID = matchesByID && field.id != nil
-        if let stored = parent.children.first(where: { byID ? $0.id == field.id : $0.hasName(field.name) }) {
+        if let stored = parent.children.first(where: {
+            byID ? $0.id == field.id : $0.hasName(field.name)
+        }) {
             guard !stored.isRepeated else { throw .mismatch(stored) }
             return try project(field.type, isOptional: field.isOptional, from: stored)
         }
@@ -75,6 +95,7 @@ struct Projection {
         guard field.isOptional || value != .null else {
             throw ParquetError("The Parquet file lacks the required field \(field.name).")
         }
-        return ProjectedField(kind: .constant(value), isOptional: true, position: parent.position, columns: 0..<0)
+        return ProjectedField(
+            kind: .constant(value), isOptional: true, position: parent.position, columns: 0..<0)
     }
 }

@@ -10,7 +10,9 @@ struct StoredField: Sendable {
     var children: [StoredField] = []
 
     /// Consumes the `SchemaElement` structs of a node and of its descendants. The root has no `parent`.
-    init(_ elements: inout ArraySlice<ByteCursor>, parent: SchemaPosition?, columnCount: inout Int) throws(ParquetError) {
+    init(_ elements: inout ArraySlice<ByteCursor>, parent: SchemaPosition?, columnCount: inout Int)
+        throws(ParquetError)
+    {
         guard var cursor = elements.popFirst() else { throw .corrupt("the schema is incomplete") }
         let element = try ThriftStruct(&cursor)
         let repetition = try element.integer(3)
@@ -37,7 +39,9 @@ struct StoredField: Sendable {
     var hasIDs: Bool { children.contains { $0.id != nil || $0.hasIDs } }
 
     /// The repeated child if this field has the form of a list or a map.
-    var repeatedChild: StoredField? { children.count == 1 && children[0].isRepeated ? children[0] : nil }
+    var repeatedChild: StoredField? {
+        children.count == 1 && children[0].isRepeated ? children[0] : nil
+    }
 
     /// Whether this repeated field is itself the element of its list, as in the two-level lists of old writers.
     var isListElement: Bool { children.count != 1 || name == "array" || name.hasSuffix("_tuple") }
@@ -54,7 +58,9 @@ struct StoredField: Sendable {
                 } else {
                     children[0].assignIDs(mapping)
                 }
-            } else if let entry = mapping.first(where: { $0.names.contains(where: children[index].hasName) }) {
+            } else if let entry = mapping.first(where: {
+                $0.names.contains(where: children[index].hasName)
+            }) {
                 children[index].assign(entry)
             }
         }

@@ -20,8 +20,10 @@ struct StoredType: Sendable {
     private let conversion: Conversion
 
     init(_ field: StoredField, as requested: ParquetScalarType) throws(ParquetError) {
-        guard field.children.isEmpty, let physical = PhysicalType(rawValue: try field.element.count(1)),
-            let conversion = Self.conversion(from: physical, try Self.annotation(field.element), to: requested)
+        guard field.children.isEmpty,
+            let physical = PhysicalType(rawValue: try field.element.count(1)),
+            let conversion = Self.conversion(
+                from: physical, try Self.annotation(field.element), to: requested)
         else { throw .mismatch(field) }
         let size: Int? =
             switch physical {
@@ -31,9 +33,12 @@ struct StoredType: Sendable {
             case .byteArray: nil
             case .fixedLengthByteArray: try field.element.count(2)
             }
-        guard size != 0, conversion == .decimal || requested.fixedSize == nil || requested.fixedSize == size
+        guard size != 0,
+            conversion == .decimal || requested.fixedSize == nil || requested.fixedSize == size
         else { throw .mismatch(field) }
-        (self.physical, valueSize, self.requested, self.conversion) = (physical, size, requested, conversion)
+        (self.physical, valueSize, self.requested, self.conversion) = (
+            physical, size, requested, conversion
+        )
     }
 
     /// Converts the stored value at the end of `bytes`, which starts at `start`. A decimal becomes minimal big-endian.
@@ -41,7 +46,8 @@ struct StoredType: Sendable {
         switch conversion {
         case .identity: break
         case .floatToDouble:
-            let bits = UInt32(truncatingIfNeeded: ColumnStatistics.decodeSignedInteger(bytes[start...]))
+            let bits = UInt32(
+                truncatingIfNeeded: ColumnStatistics.decodeSignedInteger(bytes[start...]))
             bytes.removeLast(4)
             bytes.appendLittleEndian(Double(Float(bitPattern: bits)).bitPattern, count: 8)
         case .decimal:
@@ -86,11 +92,14 @@ struct StoredType: Sendable {
         switch (annotation, requested) {
         case (.decimal(let precision, let scale), .decimal(let decimal)):
             let isValid = isInteger || physical == .byteArray || physical == .fixedLengthByteArray
-            return isValid && scale == decimal.scale && precision <= decimal.precision ? .decimal : nil
+            return isValid && scale == decimal.scale && precision <= decimal.precision
+                ? .decimal : nil
         case (.decimal, _), (_, .decimal), (.unsigned, _): return nil
-        case (.time(let units), .timeMicros), (.time(let units), .timestampMicros), (.time(let units), .timestampMillis):
+        case (.time(let units), .timeMicros), (.time(let units), .timestampMicros),
+            (.time(let units), .timestampMillis):
             let target: Int64 = requested == .timestampMillis ? 1_000 : 1_000_000
-            return isInteger ? .scale(multiplier: max(target / units, 1), divisor: max(units / target, 1)) : nil
+            return isInteger
+                ? .scale(multiplier: max(target / units, 1), divisor: max(units / target, 1)) : nil
         case (.plain, .int64) where physical == .int32: return .scale(multiplier: 1, divisor: 1)
         case (.plain, .double) where physical == .float: return .floatToDouble
         case (.plain, .bytes) where physical == .fixedLengthByteArray: return .identity
@@ -105,10 +114,15 @@ struct StoredType: Sendable {
                 return .decimal(precision: try decimal.count(2), scale: try decimal.count(1))
             }
             if let unit = try logical.child(logical.has(7) ? 7 : 8)?.child(2) {
-                guard unit.has(1) || unit.has(2) || unit.has(3) else { throw .unsupported("an unknown time unit") }
-                return .time(unitsPerSecond: unit.has(1) ? 1_000 : unit.has(2) ? 1_000_000 : 1_000_000_000)
+                guard unit.has(1) || unit.has(2) || unit.has(3) else {
+                    throw .unsupported("an unknown time unit")
+                }
+                return .time(
+                    unitsPerSecond: unit.has(1) ? 1_000 : unit.has(2) ? 1_000_000 : 1_000_000_000)
             }
-            if let integer = try logical.child(10), integer.bool(2) == false, try integer.count(1) >= 32 {
+            if let integer = try logical.child(10), integer.bool(2) == false,
+                try integer.count(1) >= 32
+            {
                 return .unsigned
             }
         }
@@ -124,6 +138,8 @@ struct StoredType: Sendable {
 
 extension ParquetError {
     static func mismatch(_ field: StoredField) -> Self {
-        Self("\(field.position.fieldDescription) has a type in the Parquet file that cannot be read as the requested type.")
+        Self(
+            "\(field.position.fieldDescription) has a type in the Parquet file that cannot be read as the requested type."
+        )
     }
 }

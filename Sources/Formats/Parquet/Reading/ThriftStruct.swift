@@ -14,7 +14,9 @@ struct ThriftStruct: Sendable {
         var id = 0
         while case let header = try cursor.byte(), header != 0 {
             id = header >> 4 == 0 ? Int(try cursor.zigzag()) : id &+ Int(header >> 4)
-            if depth == 0, (0...Self.idMax).contains(id) { fields[id] = (header & 15, cursor.position) }
+            if depth == 0, (0...Self.idMax).contains(id) {
+                fields[id] = (header & 15, cursor.position)
+            }
             // The header of a Boolean field contains the value.
             if header & 15 > 2 { try Self.skip(header & 15, in: &cursor, depth: depth + 1) }
         }
@@ -65,17 +67,23 @@ struct ThriftStruct: Sendable {
 
     private func cursor(_ id: Int, types: ClosedRange<UInt8>) throws(ParquetError) -> ByteCursor? {
         guard let field = fields[id] else { return nil }
-        guard types.contains(field.type) else { throw .corrupt("a Thrift field has the wrong type") }
+        guard types.contains(field.type) else {
+            throw .corrupt("a Thrift field has the wrong type")
+        }
         return ByteCursor(bytes, at: field.offset)
     }
 
-    private static func listHeader(_ cursor: inout ByteCursor) throws(ParquetError) -> (type: UInt8, count: Int) {
+    private static func listHeader(_ cursor: inout ByteCursor) throws(ParquetError) -> (
+        type: UInt8, count: Int
+    ) {
         let header = try cursor.byte()
         return (header & 15, header >> 4 == 15 ? try cursor.count() : Int(header >> 4))
     }
 
     /// Skips one value. Every value takes at least one byte, so the input bounds the loops.
-    private static func skip(_ type: UInt8, in cursor: inout ByteCursor, depth: Int) throws(ParquetError) {
+    private static func skip(_ type: UInt8, in cursor: inout ByteCursor, depth: Int)
+        throws(ParquetError)
+    {
         guard depth <= depthMax else { throw .corrupt("Thrift values are nested too deeply") }
         switch type {
         case 1...3: try cursor.skip(1)

@@ -45,7 +45,9 @@ struct ValueDecoder: Sendable {
     private var previous: [UInt8] = []
 
     /// - Parameter code: The value of the enum `Encoding` in `parquet.thrift`.
-    init(_ encoded: ByteCursor, code: Int, type: StoredType, dictionary: DictionaryPage?) throws(ParquetError) {
+    init(_ encoded: ByteCursor, code: Int, type: StoredType, dictionary: DictionaryPage?)
+        throws(ParquetError)
+    {
         var input = encoded
         (valueSize, self.dictionary) = (type.valueSize, dictionary)
         switch (code, type.physical) {
@@ -72,7 +74,8 @@ struct ValueDecoder: Sendable {
             (deltas, input) = (lengths, try lengths.end())
         case (9, .int32), (9, .int64), (9, .float), (9, .double), (9, .fixedLengthByteArray):
             encoding = .byteStreamSplit
-        default: throw .unsupported("the encoding \(code) for a column of the type \(type.physical)")
+        default:
+            throw .unsupported("the encoding \(code) for a column of the type \(type.physical)")
         }
         self.input = input
     }
@@ -94,14 +97,17 @@ struct ValueDecoder: Sendable {
         case .byteStreamSplit:
             guard let valueSize, index < input.remaining / valueSize else { throw .truncated }
             let count = input.remaining / valueSize
-            for stream in 0..<valueSize { output.append(input.bytes[input.position + stream * count + index]) }
+            for stream in 0..<valueSize {
+                output.append(input.bytes[input.position + stream * count + index])
+            }
         case .deltaIntegers:
             guard let valueSize, let value = try deltas?.next() else { throw .truncated }
             output.appendLittleEndian(UInt64(bitPattern: value), count: valueSize)
         case .deltaLengths, .deltaPrefixes:
             let prefix = Int(Int32(truncatingIfNeeded: try prefixLengths?.next() ?? 0))
             let suffix = try input.skip(Int(Int32(truncatingIfNeeded: try deltas?.next() ?? 0)))
-            guard (0...previous.count).contains(prefix), valueSize == nil || valueSize == prefix + suffix.count
+            guard (0...previous.count).contains(prefix),
+                valueSize == nil || valueSize == prefix + suffix.count
             else { throw .corrupt("a byte array has an invalid length") }
             previous.replaceSubrange(prefix..., with: input.bytes[suffix])
             output += previous
