@@ -31,8 +31,7 @@ table = pa.table(
         "nanos": column([row * 1000 for row in rows], pa.timestamp("ns")),
         "list": column([[row, None, 1][: row % 4] for row in rows], pa.list_(pa.int64())),
         "map": column(
-            [[("k", {"a": row})][: row % 2] for row in rows],
-            pa.map_(pa.string(), pa.struct([("a", pa.int64())])),
+            [[("k", {"a": row})][: row % 2] for row in rows], pa.map_(pa.string(), pa.struct([("a", pa.int64())]))
         ),
     }
 )
