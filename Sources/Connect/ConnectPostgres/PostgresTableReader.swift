@@ -2,6 +2,7 @@ internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
 internal import ConnectVerification
+internal import ConnectorKit
 internal import SQLClient
 
 /// Reads the rows of PostgreSQL tables, so that each captured table can be compared with its topic.

@@ -1,6 +1,7 @@
 package import ConnectAPI
 internal import ConnectDatabase
 package import ConnectVerification
+internal import ConnectorKit
 internal import SQLClient
 
 /// The origin of a streamed change in the database's log.

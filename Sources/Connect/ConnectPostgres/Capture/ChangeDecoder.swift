@@ -2,6 +2,7 @@ internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
 internal import ConnectVerification
+internal import ConnectorKit
 internal import SQLClient
 
 /// A decoder that converts the pgoutput messages of one replication connection into change events. The decoder

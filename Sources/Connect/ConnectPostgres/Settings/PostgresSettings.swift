@@ -1,6 +1,7 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectorKit
 internal import SQLClient
 
 extension TableName {

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectorKit
 
 /// The effect of one record on a table.
 struct RowChange {
@@ -42,7 +43,7 @@ final class RowChangeReader {
             }
             return change
         }
-        if let event = value.struct, Self.isChangeEvent(event.schema) {
+        if let event = value.struct, DebeziumRecord.isEnvelope(event.schema) {
             let operation = event["op"]?.string
             change.action = operation == "d" ? .delete : operation == "t" ? .truncate : .write
             let row = event[change.action == .delete ? "before" : "after"]?.struct
@@ -57,9 +58,10 @@ final class RowChangeReader {
             // Skip the tombstone, because it has no value that names the table or key. The delete event removes the
             // row.
             if debezium.usesSource || hasKeyInValue { return nil }
-        } else if Self.describesNoRow(
-            value.struct?.schema.name ?? "", usesSource: debezium.usesSource)
+        } else if let kind = DebeziumRecord(schemaName: value.struct?.schema.name ?? ""),
+            kind != .heartbeat || debezium.usesSource
         {
+            // A heartbeat counts as a row unless the table's name depends on the field `source`, which it lacks.
             return nil
         } else if debezium.usesSource {
             throw ConnectError(
@@ -97,20 +99,5 @@ final class RowChangeReader {
             "The sink ignores \(change.action) events by default, such as the one at offset \(change.record.offset) "
                 + "of \(change.record.origin). Set \(setting)=true to apply such events, or to false to ignore them."
         )
-    }
-
-    /// Returns true for the schema names of the records that a capture connector writes besides its change events. A
-    /// heartbeat counts as a row unless the table's name depends on the field `source`, which a heartbeat lacks.
-    private static func describesNoRow(_ name: String, usesSource: Bool) -> Bool {
-        let suffixes =
-            [".MessageValue", ".TransactionMetadataValue"] + (usesSource ? [".Heartbeat"] : [])
-        return name.hasSuffix("SchemaChangeValue")
-            || (name.hasPrefix("io.debezium.") && suffixes.contains(where: name.hasSuffix))
-    }
-
-    /// Recognizes Debezium's envelope by its schema name, or by its fields if the converter has dropped the name.
-    private static func isChangeEvent(_ schema: Schema) -> Bool {
-        schema.field("op") != nil
-            && (schema.name?.hasSuffix(".Envelope") ?? (schema.field("after") != nil))
     }
 }

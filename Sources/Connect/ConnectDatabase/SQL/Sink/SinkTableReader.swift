@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectVerification
+internal import ConnectorKit
 internal import SQLClient
 
 /// A reader that gives the verification access to the tables that a SQL sink writes. The reader converts records to

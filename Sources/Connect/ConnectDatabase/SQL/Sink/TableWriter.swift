@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectorKit
 internal import SQLClient
 
 /// A writer that applies records in order over one database connection, and creates and alters tables as needed.

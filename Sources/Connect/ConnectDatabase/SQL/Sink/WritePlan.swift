@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectorKit
 internal import SQLClient
 
 /// A builder of the SQL statements that write all records with the same `RecordShape` to one table.

@@ -1,4 +1,4 @@
-internal import ConnectAPI
+package import ConnectAPI
 
 /// A struct schema whose fields are copied from another struct by index.
 struct FieldSelection {
@@ -20,7 +20,9 @@ struct FieldSelection {
 
 extension SchemaBuilder {
     /// Returns the struct schema with `fields`. Throws if a name is empty or repeated.
-    func build(adding fields: [(name: String, schema: Schema)]) throws(ConnectError) -> Schema {
+    package func build(adding fields: [(name: String, schema: Schema)]) throws(ConnectError)
+        -> Schema
+    {
         var builder = self
         var names: Set<String> = []
         for (name, schema) in fields {
@@ -46,7 +48,7 @@ extension Struct {
 }
 
 extension Schema {
-    func requireField(_ name: String) throws(ConnectError) -> Field {
+    package func requireField(_ name: String) throws(ConnectError) -> Field {
         guard let field = field(name) else {
             throw ConnectError(
                 .data, "The schema \(self) has no field '\(name)'.",
@@ -60,7 +62,7 @@ extension Schema {
 
 extension Value {
     /// Returns the contents of a struct. `transform` names the caller in the error for any other value.
-    func requireStruct(for transform: String) throws(ConnectError) -> Struct {
+    package func requireStruct(for transform: String) throws(ConnectError) -> Struct {
         guard case .struct(let contents) = self else {
             throw unsupportedTypeError(by: transform, expected: "a struct")
         }
@@ -68,7 +70,7 @@ extension Value {
     }
 
     /// Returns the entries of a map. `transform` names the caller in the error for any other value.
-    func requireMap(for transform: String) throws(ConnectError) -> [MapEntry] {
+    package func requireMap(for transform: String) throws(ConnectError) -> [MapEntry] {
         guard case .map(let entries) = self else {
             throw unsupportedTypeError(by: transform, expected: "a map")
         }
