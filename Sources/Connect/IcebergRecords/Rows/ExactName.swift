@@ -1,0 +1,12 @@
+/// A name that equals only a name with the same bytes. `String` also merges canonically equivalent code points.
+struct ExactName: Hashable {
+    private let text: String
+
+    init(_ text: String) { self.text = text }
+
+    static func == (left: Self, right: Self) -> Bool {
+        left.text.utf8.elementsEqual(right.text.utf8)
+    }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(text) }
+}

@@ -1,0 +1,212 @@
+package import ConnectAPI
+package import ConnectorKit
+package import IcebergFormat
+package import Parquet
+
+/// The settings of the conversion of records for one table.
+package struct RowOptions {
+    /// The names of the top-level columns that identify a row.
+    package var idColumns: [String] = []
+    package var evolvesSchema = false
+    /// If true, every new column is optional, except for the identifier fields.
+    package var forcesOptional = false
+    package var isCaseInsensitive = false
+    /// The value that marks an unchanged column in an upsert, or nil to store all values as they are.
+    package var placeholder: ToastPlaceholder? = ToastPlaceholder(ToastPlaceholder.defaultText)
+
+    package init() {}
+}
+
+/// The result of converting one change for one schema of a table.
+package enum Conversion: Hashable, Sendable {
+    package struct Upsert: Hashable, Sendable {
+        package let key: RowKeyValues
+        package let row: [ParquetValue]
+        /// The positions of the columns that keep the replaced row's value. These columns are null in `row`.
+        package let unchangedColumns: [Int]
+        /// The row's previous key if the update has changed the key. The caller must delete the row with that key.
+        package let previousKey: RowKeyValues?
+    }
+
+    case append(row: [ParquetValue])
+    case upsert(Upsert)
+    case delete(RowKeyValues)
+    case truncate
+    /// The table needs this schema first. The change is known to fit it. The schema still has the old schema's ID.
+    case evolve(IcebergSchema, lastColumnID: Int)
+}
+
+/// The converter of changes to rows of one table schema. Create a new converter when the table's schema changes.
+package final class RowConverter {
+    private struct SchemaPair: Hashable {
+        let row: Schema
+        let key: Schema?
+    }
+
+    private static let coveredSchemasMax = 1_000
+
+    /// The dotted names of the fields of the latest change that have a value but no column.
+    package private(set) var ignoredFields: [String] = []
+
+    private let schema: IcebergSchema
+    private let lastColumnID: Int
+    private let nameMapping: String?
+    private let options: RowOptions
+    private let root: Column
+    private var keys: KeyReader
+    /// The record schemas that are known to need no evolution.
+    private var coveredSchemas: Set<SchemaPair> = []
+
+    /// - Parameter nameMapping: The value of the table property `schema.name-mapping.default`.
+    /// - Throws: An error of the kind `fatal` if the name mapping or a column's default value is unusable.
+    package init(
+        schema: IcebergSchema, lastColumnID: Int, nameMapping: String? = nil, options: RowOptions
+    ) throws(ConnectError) {
+        self.schema = schema
+        self.lastColumnID = lastColumnID
+        self.nameMapping = nameMapping
+        self.options = options
+        root = try Column(
+            IcebergField(id: 0, name: "", type: .struct(schema.fields)),
+            mapping: NameMapping(json: nameMapping), isCaseInsensitive: options.isCaseInsensitive)
+        keys = KeyReader(root: root, schema: schema, idColumns: options.idColumns)
+    }
+
+    /// Returns the schema of a new table that fits `change`, or nil for a delete or a truncate, which need no table.
+    ///
+    /// - Throws: An error of the kind `data` if the record is bad.
+    package static func newTableSchema(for change: RecordChange, options: RowOptions)
+        throws(ConnectError) -> IcebergSchema?
+    {
+        guard change.action == .append || change.action == .upsert else { return nil }
+        let empty = try RowConverter(
+            schema: IcebergSchema(fields: []), lastColumnID: 0, options: options)
+        let keyNames =
+            change.action == .upsert
+            ? try empty.keys.columnNames(for: change.key.value) : options.idColumns
+        var evolution = SchemaEvolution(of: empty.schema, lastColumnID: 0, options: options)
+        let schema = try evolution.newSchema(for: empty.rowSchema(of: change), keyNames: keyNames)
+        try empty.check(change, fits: schema)
+        return schema
+    }
+
+    /// Converts a change, or returns the schema that the table needs for the change.
+    ///
+    /// - Throws: An error of the kind `data` if the record is bad. A bad record never evolves the table.
+    package func convert(_ change: RecordChange) throws(ConnectError) -> Conversion {
+        guard options.evolvesSchema, change.action == .append || change.action == .upsert else {
+            return try convertWithoutEvolution(change)
+        }
+        if let rowSchema = change.row.value.struct?.schema {
+            let pair = SchemaPair(
+                row: rowSchema, key: change.action == .upsert ? change.key.schema : nil)
+            if !coveredSchemas.contains(pair) {
+                if let evolution = try evolution(for: change) { return evolution }
+                if coveredSchemas.count >= Self.coveredSchemasMax { coveredSchemas.removeAll() }
+                coveredSchemas.insert(pair)
+            }
+            return try convertWithoutEvolution(change)
+        }
+        // Inferring a schema is slow, so do it only for a schemaless record that does not fit.
+        let result = Result { () throws(ConnectError) in try convertWithoutEvolution(change) }
+        if case .success(let conversion) = result, ignoredFields.isEmpty { return conversion }
+        if let evolution = try evolution(for: change) { return evolution }
+        return try result.get()
+    }
+
+    private func convertWithoutEvolution(_ change: RecordChange) throws(ConnectError) -> Conversion
+    {
+        var notes = Column.Notes()
+        defer { ignoredFields = notes.ignoredFields }
+        switch change.action {
+        case .truncate: return .truncate
+        case .delete: return .delete(try keys.key(of: change))
+        case .append:
+            let row = try root.convertFields(
+                of: Self.row(of: change), schema: change.row.schema, notes: &notes)
+            try root.checkRequiredFields(in: row)
+            return .append(row: row)
+        case .upsert:
+            var row = try root.convertFields(
+                of: Self.row(of: change), schema: change.row.schema,
+                placeholder: options.placeholder, notes: &notes)
+            let key = try keys.key(of: change)
+            for (position, value) in zip(key.columns, key.values) { row[position] = value }
+            let unchanged = notes.unchangedColumns.filter { !key.columns.contains($0) }.sorted()
+            try root.checkRequiredFields(in: row, except: unchanged)
+            return .upsert(
+                Conversion.Upsert(
+                    key: key, row: row, unchangedColumns: unchanged,
+                    previousKey: try keys.previousKey(of: change, key: key)))
+        }
+    }
+
+    private func evolution(for change: RecordChange) throws(ConnectError) -> Conversion? {
+        ignoredFields = []
+        var evolution = SchemaEvolution(of: schema, lastColumnID: lastColumnID, options: options)
+        var evolved = schema
+        evolved.fields = try evolution.fields(of: root, for: rowSchema(of: change))
+        guard evolved != schema else { return nil }
+        try check(change, fits: evolved)
+        return .evolve(evolved, lastColumnID: evolution.lastColumnID)
+    }
+
+    private func check(_ change: RecordChange, fits schema: IcebergSchema) throws(ConnectError) {
+        let trial = try RowConverter(
+            schema: schema, lastColumnID: lastColumnID, nameMapping: nameMapping, options: options)
+        _ = try trial.convertWithoutEvolution(change)
+    }
+
+    /// Returns the schema of a change's row, preceded by the key columns that only the record's key has.
+    private func rowSchema(of change: RecordChange) throws(ConnectError) -> Schema {
+        let isUpsert = change.action == .upsert
+        let row = Schema.describing(
+            fieldsOf: try Self.row(of: change), schema: change.row.schema,
+            placeholder: isUpsert ? options.placeholder : nil)
+        guard isUpsert else { return row }
+        let names = try keys.columnNames(for: change.key.value)
+        var candidates: [(name: String, schema: Schema)] = []
+        if change.key.value.hasFields {
+            candidates = Schema.describing(fieldsOf: change.key.value, schema: change.key.schema)
+                .fields.map { ($0.name, $0.schema) }
+        } else if names.count == 1,
+            let schema = change.key.schema ?? .inferred(from: change.key.value)
+        {
+            candidates = [(names[0], schema)]
+        }
+        var builder = SchemaBuilder(.struct, metadataOf: row)
+        for (name, schema) in candidates
+        where names.contains(where: { isSameColumn($0, name) })
+            && !row.fields.contains(where: { isSameColumn($0.name, name) })
+        {
+            builder.addField(name, schema)
+        }
+        for field in row.fields { builder.addField(field.name, field.schema) }
+        return builder.build()
+    }
+
+    private func isSameColumn(_ left: String, _ right: String) -> Bool {
+        if let position = root.position(ofField: left) {
+            return position == root.position(ofField: right)
+        }
+        return options.isSameName(left, right)
+    }
+
+    private static func row(of change: RecordChange) throws(ConnectError) -> Value {
+        guard change.row.value.hasFields else {
+            throw ConnectError(
+                .data,
+                "A row must be a struct or a map, but the record's row has the type \(change.row.value.typeName).",
+                remedy: "Check value.converter, or wrap the value with the transform HoistField.")
+        }
+        return change.row.value
+    }
+}
+
+extension RowOptions {
+    func isSameName(_ left: String, _ right: String) -> Bool {
+        isCaseInsensitive
+            ? ExactName(left.lowercased()) == ExactName(right.lowercased())
+            : ExactName(left) == ExactName(right)
+    }
+}
