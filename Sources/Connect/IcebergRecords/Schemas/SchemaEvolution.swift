@@ -169,7 +169,8 @@ struct SchemaEvolution {
 }
 
 extension Schema {
-    /// False for a struct without any primitive field, which Parquet cannot store, and for a collection of such structs.
+    /// False for a struct without any primitive field, which Parquet cannot store, and for a collection of such
+    /// structs.
     fileprivate var hasColumn: Bool {
         primitiveType != nil || valueSchema?.hasColumn ?? fields.contains { $0.schema.hasColumn }
     }

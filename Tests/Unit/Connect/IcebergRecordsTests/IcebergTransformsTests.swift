@@ -32,7 +32,8 @@ struct IcebergTransformsTests {
             to: envelope("d", before: #"{"id":1}"#),
             key: json(#"{"id":1}"#))
         let expected =
-            #"{"id":1,"_cdc":{"op":"D","ts":5,"offset":4,"source":"public.orders","target":"public_x.orders","key":{"id":1}}}"#
+            #"{"id":1,"_cdc":{"op":"D","ts":5,"offset":4,"source":"public.orders","#
+            + #""target":"public_x.orders","key":{"id":1}}}"#
         #expect(try result == json(expected))
         expectBadRecord("truncate") { try apply("DebeziumTransform", to: envelope("t")) }
     }
