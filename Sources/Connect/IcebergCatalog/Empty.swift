@@ -1,1 +1,0 @@
-// The sources of IcebergCatalog replace this file.
