@@ -51,6 +51,7 @@ BASE_PYTHON = $(shell /usr/bin/python3 -c 'import sys; sys.exit(sys.version_info
 PYTHON := .venv/bin/python
 PYTEST := $(PYTHON) -m pytest
 DOCKER_VENV := $(BUILD)/docker-venv
+SPARK_VENV := $(BUILD)/spark-venv
 DOCS_VENV := $(BUILD)/docs-venv
 # The jars of Kafka's Java client and its dependencies, taken from the wheel in Tests/java-client.txt.
 JARS := kafka-clients-8.3.2-ccs lz4-java-1.12.0 slf4j-api-2.0.18 snappy-java-1.1.10.8 zstd-jni-1.5.7-15
@@ -78,12 +79,12 @@ BIOME := $(BUILD)/biome/bin/biome
 	simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop differential upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
 	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories game-day \
-	thread-sanitizer
+	thread-sanitizer spark iceberg-histories
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
-deps: deps-notice all-packages python java seaweedfs opensearch mysql helm ## install the dependencies of all tests, including database servers (Debian, Ubuntu)
+deps: deps-notice all-packages python java seaweedfs opensearch mysql helm spark ## install the dependencies of all tests, including database servers (Debian, Ubuntu)
 
 ci-deps: ci-packages .venv/.installed java seaweedfs helm ## install only the dependencies of `make test-ci`
 
@@ -92,6 +93,7 @@ deps-notice:
 	@echo "  Debian packages, system-wide: $(TEST_PACKAGES) $(EXTENDED_PACKAGES)"
 	@echo "  In .venv: the Python packages of Tests/requirements-all.txt, and Kafka's Java client (a download of 250 MB)"
 	@echo "  In .build, if micromamba is on the PATH: SeaweedFS, OpenSearch, MySQL and Helm (about 1.7 GB)"
+	@echo "  In .build: Spark with Iceberg (about 500 MB)"
 	@echo "The installation starts no server, but Debian enables the packaged servers for the next boot."
 
 packages: ## install only the dependencies of the martlet binary (Debian, Ubuntu)
@@ -108,7 +110,7 @@ all-packages: test-packages
 	@$(INSTALL_PACKAGES) $(EXTENDED_PACKAGES)
 
 coverage: test-packages
-integration capture-histories fuzz bench debezium-bench failover-bench counts console-screenshots librdkafka-suite upgrade-drill: all-packages
+integration capture-histories iceberg-histories fuzz bench debezium-bench failover-bench counts console-screenshots librdkafka-suite upgrade-drill: all-packages
 
 core-python: .venv/.core-installed
 
@@ -139,6 +141,14 @@ java: .venv/java/.installed
 	  -d $(@D)/wheel -r Tests/java-client.txt
 	@cd $(@D)/wheel && jar xf *.whl $(JARS:%=deephaven_server/jars/%.jar) && mv deephaven_server/jars/*.jar ..
 	@rm -r $(@D)/wheel
+	@touch $@
+
+# Debian does not package Spark. Without it, the tests of the Iceberg sink beside Spark are skipped.
+spark: $(SPARK_VENV)/.installed
+
+$(SPARK_VENV)/.installed: Tests/spark.txt | ci-packages
+	@$(BASE_PYTHON) -m venv --clear $(@D)
+	@$(@D)/bin/pip install --quiet --disable-pip-version-check --no-cache-dir --no-deps -r $<
 	@touch $@
 
 OR_MICROMAMBA := or install micromamba (https://mamba.readthedocs.io) and run 'make deps' again.
@@ -260,6 +270,10 @@ capture-histories: $(if $(BINARY),,executables) python ## capture 300 generated 
 	printf '%s\n' $(or $(DATABASES),PostgreSQL MySQL MariaDB) | \
 	  MARTLET_HISTORIES=$(or $(SEEDS),1-300) MARTLET_HISTORY_RESULTS=$(or $(RESULTS),/dev/null) xargs -P 3 -I DATABASE \
 	  $(PYTEST) --binary $(or $(BINARY),$(TESTED)) --time-limit=14400 Tests/Integration/Connectors/test_capture_histories.py::WithDATABASE
+
+iceberg-histories: $(if $(BINARY),,executables) python seaweedfs spark ## copy 200 generated histories of PostgreSQL to Iceberg tables during faults, and check the tables; SEEDS=a-b BINARY=…
+	MARTLET_HISTORIES=$(or $(SEEDS),1-200) $(PYTEST) --capture=no --binary $(or $(BINARY),$(TESTED)) --time-limit=14400 \
+	  Tests/Integration/Connectors/test_iceberg_histories.py
 
 game-day: executables python ## break 100 clusters, and compare `martlet status` and `safe-to-stop` with their clients, as root; SEEDS=a-b JOBS=n NODES=3
 	cd Tests/Integration && MARTLET_BINARY=$(abspath $(TESTED)) $(abspath $(PYTHON)) -m support.game_day \

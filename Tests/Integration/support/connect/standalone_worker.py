@@ -177,7 +177,12 @@ class WorkerTestCase(unittest.TestCase):
     brokers = 1
 
     @classmethod
+    def broker_settings(cls):
+        return {}
+
+    @classmethod
     def setUpClass(cls):
+        cls.directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
         cls.cluster = Cluster(
             cls.brokers,
             group_initial_rebalance_delay_ms=0,
@@ -185,10 +190,10 @@ class WorkerTestCase(unittest.TestCase):
             transaction_state_log_num_partitions=1,
             transaction_state_log_min_isr=min(cls.brokers, 2),
             transaction_state_log_replication_factor=cls.brokers,
+            **cls.broker_settings(),
         )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start(timeout=120)
-        cls.directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
         cls.reader = TopicReader(cls.cluster)
         cls.addClassCleanup(cls.reader.close)
         cls.worker = cls.make_worker()

@@ -19,6 +19,7 @@ INSTALLED = os.path.join(ROOT, ".build", "seaweedfs", "bin")
 WEED = shutil.which("weed") or shutil.which("weed", path=INSTALLED)
 ACCESS_KEY, SECRET_KEY, BUCKET = "martlet", "s3cret/+key", "archive"
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+STOP_POLL_SECONDS = 0.05
 needs_seaweedfs = unittest.skipUnless(
     WEED, "SeaweedFS is not installed. Put `weed` on the PATH, or run `make deps` with micromamba"
 )
@@ -55,7 +56,7 @@ def reserve_grpc_ports():
 class SeaweedFS:
     """An S3 server that verifies signatures. Tests read its objects through its file API, which needs none."""
 
-    def __init__(self, port, identities=(), arguments=()):
+    def __init__(self, port, identities=(), arguments=(), is_admin=False):
         """`identities` are further users, and `arguments` are further options of the server."""
         assert WEED, "SeaweedFS is not installed. `make deps` installs it if micromamba is on the PATH"
         self.port, self.filer_port = port, port + 2
@@ -63,7 +64,7 @@ class SeaweedFS:
         identity = {
             "name": "test",
             "credentials": [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}],
-            "actions": ["Read", "Write", "List"],
+            "actions": ["Read", "Write", "List", *["Admin"] * is_admin],
         }
         with open(os.path.join(self.directory, "s3.json"), "w") as file:
             json.dump({"identities": [identity, *identities]}, file)
@@ -159,18 +160,19 @@ class Endpoint:
                         self.send_header(name, headers[name])
                     for name in (name for name in headers if name.lower().startswith("x-amz-meta-")):
                         self.send_header(name, headers[name])
-                    self.send_header("Content-Length", str(len(body)))
+                    is_head = self.command == "HEAD"
+                    self.send_header("Content-Length", headers.get("Content-Length", 0) if is_head else len(body))
                     self.end_headers()
-                    self.wfile.write(body)
+                    self.wfile.write(b"" if is_head else body)
 
-            do_GET = do_PUT = do_POST = do_DELETE = handle_request
+            do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = handle_request
 
             def log_message(self, *_):
                 pass
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server.server_port}"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        threading.Thread(target=self.server.serve_forever, args=[STOP_POLL_SECONDS], daemon=True).start()
 
     def stop(self):
         self.server.shutdown()

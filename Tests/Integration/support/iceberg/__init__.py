@@ -1,0 +1,1 @@
+"""Readers, catalogs, faults and other engines for the tests of the Iceberg sink."""
