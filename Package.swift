@@ -198,9 +198,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("IcebergFormat", uses: "Parquet", "SchemaFormats"),
         module("IcebergCore", uses: "IcebergFormat"),
         module("IcebergRecords", uses: "ConnectFormats", "ConnectorKit", "IcebergCore"),
-        module(
-            "IcebergCatalog", uses: "ConnectorKit", "IcebergFormat", "IdentityProviders",
-            "ObjectStore"),
+        module("IcebergCatalog", uses: "ConnectorKit", "IcebergFormat", "ObjectStore"),
         module("ConnectIceberg", uses: "IcebergCatalog", "IcebergRecords"),
         module(
             "MartletConnect", uses: "ConnectDatagen", "ConnectElasticsearch", "ConnectFiles",

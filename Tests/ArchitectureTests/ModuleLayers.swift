@@ -149,7 +149,7 @@ enum ModuleLayers {
             modules: [
                 "RegistryServer", "RegistryClient", "Diagnostics",
                 "ConnectWorker", "MartletConnect", "ConnectorKit", "ConnectFiles",
-                "ObjectStore", "TimeFormats",
+                "IcebergCatalog", "ObjectStore", "TimeFormats",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
                 "ClientSetup", "MartletClient", "MartletStreams", "ChildSupervision",
             ]),
@@ -165,6 +165,7 @@ enum ModuleLayers {
                 "WebConsole",
                 "ConnectWorker", "ConnectorKit", "RegistryClient", "IdentityProviders",
                 "RegistryServer", "ClientSetup", "martlet", "ObjectStore", "ConnectFiles",
+                "IcebergCatalog",
             ]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
         // It contains the broker, which no other library may depend on.

@@ -40,3 +40,15 @@ package enum CommitResult {
     /// can try again at once. Otherwise the catalog is failing, and the caller should back off.
     case notConfirmed(cause: ConnectError, isConflict: Bool)
 }
+
+extension CommitResult {
+    static func conflict(_ message: String) -> CommitResult {
+        .notConfirmed(cause: ConnectError(.retriable, message), isConflict: true)
+    }
+}
+
+extension ConnectError {
+    static func droppedAtCreation(_ table: TableIdentifier) -> ConnectError {
+        ConnectError(.retriable, "The table \(table) was created, but cannot be found.")
+    }
+}

@@ -3,7 +3,7 @@ internal import Cryptography
 internal import HTTP
 internal import HTTPClient
 internal import Model
-internal import Ports
+package import Ports
 
 /// A client of one S3 bucket. Each method blocks, and does not retry a failed request.
 package final class S3Client {
@@ -93,15 +93,19 @@ package final class S3Client {
         }
     }
 
-    /// Returns the contents of a small object, or nil if it does not exist.
-    package func object(_ key: String) throws(ObjectStoreError) -> SharedBytes? {
-        let response = try perform(Operation(method: "GET", key: key), tolerating: "NoSuchKey")
+    /// Returns the contents of an object, or nil if it does not exist. Throws if the object exceeds `bytesMax`.
+    package func object(_ key: String, bytesMax: Int = 1 << 20) throws(ObjectStoreError)
+        -> SharedBytes?
+    {
+        let operation = Operation(method: "GET", key: key, responseBytesMax: bytesMax)
+        let response = try perform(operation, tolerating: "NoSuchKey")
         return response.isSuccess ? response.body : nil
     }
 
     /// Returns the bytes of an object in `range`, or nil if the object does not exist. The result is shorter than
     /// `range` only if the object ends before `range` does.
-    func object(_ key: String, range: Range<Int64>) throws(ObjectStoreError) -> SharedBytes? {
+    package func object(_ key: String, range: Range<Int64>) throws(ObjectStoreError) -> SharedBytes?
+    {
         var operation = Operation(method: "GET", key: key)
         operation.headers = [
             HTTPHeaderField("range", "bytes=\(range.lowerBound)-\(range.upperBound - 1)")
@@ -145,13 +149,15 @@ package final class S3Client {
     }
 
     /// Deletes an object. The deletion of an object that does not exist succeeds.
-    func deleteObject(_ key: String) throws(ObjectStoreError) {
+    package func deleteObject(_ key: String) throws(ObjectStoreError) {
         let operation = Operation(method: "DELETE", key: key, timeout: Self.timeout(forBytes: 0))
         _ = try perform(operation, tolerating: "NoSuchKey")
     }
 
     /// Returns the first objects whose keys start with `prefix` and follow `key`. A truncated page is never empty.
-    func listObjects(prefix: String, after key: String?) throws(ObjectStoreError) -> ObjectListing {
+    package func listObjects(prefix: String, after key: String?) throws(ObjectStoreError)
+        -> ObjectListing
+    {
         var operation = Operation(method: "GET", key: "", responseBytesMax: Self.listingBytesMax)
         operation.query = [
             "list-type": "2", "max-keys": "\(ObjectListing.pageSize)", "prefix": prefix,
@@ -175,6 +181,13 @@ package final class S3Client {
         throws(ObjectStoreError)
     {
         _ = try putObject(key, body, mode: .overwrite, metadata: metadata)
+    }
+
+    /// Uploads an object with a create-only write. Returns false if the object exists.
+    package func putObjectIfAbsent(_ key: String, _ body: SharedBytes) throws(ObjectStoreError)
+        -> Bool
+    {
+        try putObject(key, body, mode: .createOnly)
     }
 
     /// Uploads an object with one request. Returns false if `mode` is `createOnly` and the object exists.

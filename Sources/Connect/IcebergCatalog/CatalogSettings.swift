@@ -1,0 +1,110 @@
+package import ConnectAPI
+package import IcebergFormat
+
+/// The validated settings `iceberg.catalog.*`, from which a catalog is created. Neither step performs I/O.
+package struct CatalogSettings: Sendable {
+    /// Decides whether the sink owns and maintains a table, given the table's ``Catalog/identity(of:)``.
+    package typealias OwnershipTest = (TableMetadata, _ identity: String) -> Bool
+
+    private enum Kind {
+        case path(warehouse: String)
+        case rest(uri: String)
+    }
+
+    package static let prefix = "iceberg.catalog."
+    /// The names of the settings whose values are secrets, without the prefix. A `header.*` setting may also be one.
+    package static let secretNames = [
+        "credential", "token", "s3.secret-access-key", "s3.session-token", "rest.secret-access-key",
+        "rest.session-token",
+    ]
+
+    private static let commonNames: Set = [
+        "type", "catalog-impl", "io-impl", "warehouse", "client.region", "s3.region", "s3.endpoint",
+        "s3.access-key-id", "s3.secret-access-key", "s3.session-token", "s3.path-style-access",
+    ]
+    private static let restNames: Set = [
+        "uri", "prefix", "namespace-separator", "credential", "token", "scope", "oauth2-server-uri",
+        "rest.sigv4-enabled", "rest.signing-name", "rest.signing-region", "rest.access-key-id",
+        "rest.secret-access-key", "rest.session-token",
+    ]
+    private static let typesByClass = [
+        "org.apache.iceberg.rest.RESTCatalog": "rest",
+        "org.apache.iceberg.hadoop.HadoopCatalog": "hadoop",
+    ]
+    private static let fileIOClasses = [
+        "org.apache.iceberg.aws.s3.S3FileIO", "org.apache.iceberg.hadoop.HadoopFileIO",
+        "org.apache.iceberg.io.ResolvingFileIO",
+    ]
+
+    private let kind: Kind
+    private let properties: CatalogProperties
+
+    /// - Parameter settings: The connector's settings. Those without the prefix are ignored.
+    package init(_ settings: [String: String]) throws(ConnectError) {
+        var properties = CatalogProperties(values: [:])
+        for (name, value) in settings where name.hasPrefix(Self.prefix) {
+            properties.values[String(name.dropFirst(Self.prefix.count))] = value
+        }
+        if let name = properties["io-impl"], !Self.fileIOClasses.contains(name) {
+            throw .invalid("io-impl", "one of \(Self.fileIOClasses.joined(separator: ", "))")
+        }
+        _ = try properties.s3Configuration(bucket: "")
+        self.kind = try Self.kind(of: properties)
+        self.properties = properties
+    }
+
+    /// The full names of the given catalog settings that have no effect, in sorted order.
+    package var ignoredNames: [String] {
+        let isREST = if case .rest = kind { true } else { false }
+        return properties.values.keys.filter { name in
+            let isForREST = Self.restNames.contains(name) || name.hasPrefix("header.")
+            return !Self.commonNames.contains(name) && !(isREST && isForREST)
+        }.sorted().map { Self.prefix + $0 }
+    }
+
+    /// - Parameter ownsTable: The test for the tables whose old versions the path catalog empties.
+    package func makeCatalog(context: any PluginContext, ownsTable: @escaping OwnershipTest)
+        -> any Catalog
+    {
+        switch kind {
+        case .path(let warehouse):
+            PathCatalog(
+                warehouse: warehouse, properties: properties, context: context, ownsTable: ownsTable
+            )
+        case .rest(let uri): RESTCatalog(uri: uri, properties: properties, context: context)
+        }
+    }
+
+    private static func kind(of properties: CatalogProperties) throws(ConnectError) -> Kind {
+        let type =
+            properties["catalog-impl"].map { typesByClass[$0] ?? $0 }
+            ?? properties["type"]?.lowercased()
+        switch type {
+        case "hadoop":
+            guard let warehouse = properties["warehouse"] else {
+                throw .invalid("warehouse", "set to a directory or an s3:// location")
+            }
+            return switch try StorageLocation(warehouse) {
+            case .local(let path): .path(warehouse: "file://" + path.withoutTrailingSlashes)
+            // The scheme is kept, because it selects the file system in engines that use Hadoop.
+            case .s3: .path(warehouse: warehouse.withoutTrailingSlashes)
+            }
+        case "rest":
+            guard let uri = try properties.url("uri") else {
+                throw .invalid("uri", "set to the URL of the REST catalog")
+            }
+            _ = try properties.url("oauth2-server-uri")
+            _ = try properties.flag("rest.sigv4-enabled")
+            _ = try properties.awsCredentials(prefix: "rest.")
+            return .rest(uri: uri)
+        default:
+            throw ConnectError(
+                .config,
+                "The catalog type \(type ?? "hive, which is the default,") is not supported.",
+                remedy: "For a REST catalog, set \(prefix)type=rest and \(prefix)uri, and remove "
+                    + "\(prefix)catalog-impl. Nessie, Glue and recent versions of Hive have a REST endpoint, and "
+                    + "Glue also needs \(prefix)rest.sigv4-enabled=true and \(prefix)rest.signing-name=glue. "
+                    + "Without a catalog, set \(prefix)type=hadoop and \(prefix)warehouse.")
+        }
+    }
+}
