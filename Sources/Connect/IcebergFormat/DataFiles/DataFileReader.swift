@@ -66,7 +66,7 @@ package struct DataFileProjection: Sendable {
 }
 
 /// A reader of the rows of a data file, including deleted rows. It throws `IcebergError`, or an error of the source.
-package struct DataFileReader: Sendable {
+package struct DataFileReader {
     private let path: String
     private var rows: ParquetRowReader
     /// The values that null row lineage columns inherit, or nil if the projection or the file has no row lineage.
@@ -79,7 +79,7 @@ package struct DataFileReader: Sendable {
     package init(
         _ file: DataFile, projection: DataFileProjection, identityValues: [Int: ParquetValue] = [:],
         dataSequenceNumber: Int64? = nil, source: @escaping ParquetFile.Source
-    ) async throws {
+    ) throws {
         path = file.path
         guard file.format == .parquet, file.keyMetadata == nil else {
             throw IcebergError(
@@ -88,7 +88,7 @@ package struct DataFileReader: Sendable {
         var defaults = projection.defaults
         for (id, value) in identityValues { defaults[Int32(clamping: id)] = value }
         do {
-            let parquet = try await ParquetFile(
+            let parquet = try ParquetFile(
                 size: Int(file.fileSizeInBytes), nameMapping: projection.nameMapping, source: source
             )
             guard parquet.hasFieldIDs || projection.nameMapping != nil else {
@@ -116,10 +116,10 @@ package struct DataFileReader: Sendable {
     }
 
     /// Returns the next row in the projection's schema, or nil at the end of the file.
-    package mutating func next() async throws -> (position: Int, row: [ParquetValue])? {
+    package mutating func next() throws -> (position: Int, row: [ParquetValue])? {
         do {
             let position = rows.position
-            guard var row = try await rows.next() else { return nil }
+            guard var row = try rows.next() else { return nil }
             if let lineage {
                 if row[row.count - 2] == .null {
                     row[row.count - 2] = .int64(lineage.firstRowID + Int64(position))
@@ -136,9 +136,9 @@ package struct DataFileReader: Sendable {
 
     /// Calls `body` with the position and the key of each remaining row, without allocating for each row.
     package mutating func scanKeys(_ body: (_ position: Int, ParquetKey) throws -> Void)
-        async throws
+        throws
     {
-        do { try await rows.scanKeys(body) } catch let error as ParquetError {
+        do { try rows.scanKeys(body) } catch let error as ParquetError {
             throw IcebergError(error, reading: path)
         }
     }

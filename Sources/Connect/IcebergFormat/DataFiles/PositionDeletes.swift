@@ -30,7 +30,7 @@ package enum PositionDeletes {
     /// Throws `IcebergError`, or an error of the source, which supplies the bytes of `file`.
     package static func read(
         _ file: DataFile, forDataFile path: String, source: @escaping ParquetFile.Source
-    ) async throws -> RowPositions {
+    ) throws -> RowPositions {
         var positions = RowPositions()
         guard file.content == .positionDeletes else {
             throw IcebergError("The file \(file.path) has no position deletes.")
@@ -40,12 +40,11 @@ package enum PositionDeletes {
                 throw IcebergError("A deletion vector in \(file.path) names no data file.")
             }
             guard referenced.utf8.elementsEqual(path.utf8) else { return positions }
-            return try DeletionVector.decode(
-                await source(DeletionVector.blobRange(of: file)), of: file)
+            return try DeletionVector.decode(source(DeletionVector.blobRange(of: file)), of: file)
         }
         let projection = try DataFileProjection(schema: schema, properties: [:])
-        var reader = try await DataFileReader(file, projection: projection, source: source)
-        while let row = try await reader.next()?.row {
+        var reader = try DataFileReader(file, projection: projection, source: source)
+        while let row = try reader.next()?.row {
             if case .string(let named) = row[0], named.utf8.elementsEqual(path.utf8),
                 case .int64(let position) = row[1]
             {

@@ -24,10 +24,10 @@ struct ColumnReader: Sendable {
     }
 
     /// Loads pages until a whole row is loaded, using at most `bytesMax` bytes of memory.
-    mutating func loadRow(from file: ParquetFile, bytesMax: Int) async throws {
+    mutating func loadRow(from file: ParquetFile, bytesMax: Int) throws {
         while loadedRowCount == 0 {
             guard source.entryCount > 0 else { throw ParquetError.inconsistentLevels }
-            let page = try await source.next(from: file, bytesMax: bytesMax - pagesSize)
+            let page = try source.next(from: file, bytesMax: bytesMax - pagesSize)
             if column.position.repetitionLevel == 0 {
                 rowStartCount += page.entryCount
             } else {

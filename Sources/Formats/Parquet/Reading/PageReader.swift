@@ -55,14 +55,14 @@ struct PageReader: Sendable {
     var memorySize: Int { buffer.bytes.count + (dictionary?.memorySize ?? 0) }
 
     /// Returns the next data page. Throws if the page would need more than `bytesMax` bytes.
-    mutating func next(from file: ParquetFile, bytesMax: Int) async throws -> DataPage {
+    mutating func next(from file: ParquetFile, bytesMax: Int) throws -> DataPage {
         while true {
-            let header = try await readHeader(from: file)
+            let header = try readHeader(from: file)
             let (size, storedSize) = (try header.count(2), try header.count(3))
             guard max(size, storedSize) <= bytesMax - memorySize else {
                 throw ParquetError.pagesTooLarge
             }
-            try await fill(storedSize, from: file)
+            try fill(storedSize, from: file)
             let stored = try buffer.split(storedSize)
             // The buffer of a large page is freed together with the compressed page.
             if storedSize > rangeBytes { buffer = ByteCursor(Array(Self.rest(of: buffer))) }
@@ -85,16 +85,16 @@ struct PageReader: Sendable {
     }
 
     /// Buffers `count` bytes, or the rest of the chunk if that is shorter.
-    private mutating func fill(_ count: Int, from file: ParquetFile) async throws {
+    private mutating func fill(_ count: Int, from file: ParquetFile) throws {
         guard buffer.remaining < count, !unread.isEmpty else { return }
         let range = unread.prefix(max(count - buffer.remaining, rangeBytes))
-        let bytes = try await file.read(range)
+        let bytes = try file.read(range)
         buffer = ByteCursor(Array(Self.rest(of: buffer)) + bytes)
         unread = range.upperBound..<unread.upperBound
     }
 
     /// Reads a `PageHeader`, whose length is known only after it has been decoded.
-    private mutating func readHeader(from file: ParquetFile) async throws -> ThriftStruct {
+    private mutating func readHeader(from file: ParquetFile) throws -> ThriftStruct {
         while true {
             var cursor = buffer
             do throws(ParquetError) {
@@ -105,7 +105,7 @@ struct PageReader: Sendable {
                 guard error == .truncated, !unread.isEmpty, buffer.remaining < Self.headerBytesMax
                 else { throw error }
             }
-            try await fill(2 * buffer.remaining + 1, from: file)
+            try fill(2 * buffer.remaining + 1, from: file)
         }
     }
 

@@ -1,9 +1,9 @@
 /// The footer of a Parquet file, and the source of the file's other bytes.
 ///
 /// The reading methods throw `ParquetError`, or rethrow an error of the source.
-package struct ParquetFile: Sendable {
+package struct ParquetFile {
     /// A function that returns the bytes in a range of the file.
-    package typealias Source = @Sendable (Range<Int>) async throws -> [UInt8]
+    package typealias Source = (Range<Int>) throws -> [UInt8]
 
     /// The usual size of a requested range. A file of at most this size needs one request.
     static let rangeBytes = 1 << 20
@@ -23,10 +23,10 @@ package struct ParquetFile: Sendable {
 
     /// Reads the footer of a file of `size` bytes. A file without field IDs gets them from `nameMapping`.
     package init(size: Int, nameMapping: [ParquetNameMapping]? = nil, source: @escaping Source)
-        async throws
+        throws
     {
         guard size >= 12 else { throw ParquetError.truncated }
-        let tail = try await Self.read(max(size - Self.rangeBytes, 0)..<size, from: source)
+        let tail = try Self.read(max(size - Self.rangeBytes, 0)..<size, from: source)
         guard tail.suffix(4).elementsEqual(ParquetWriter.magic) else {
             throw ParquetError("The file is not a Parquet file, or is truncated or encrypted.")
         }
@@ -39,7 +39,7 @@ package struct ParquetFile: Sendable {
         if length + 8 <= tail.count {
             cursor = ByteCursor(tail, at: tail.count - 8 - length)
         } else {
-            cursor = ByteCursor(try await Self.read(size - 8 - length..<size - 8, from: source))
+            cursor = ByteCursor(try Self.read(size - 8 - length..<size - 8, from: source))
         }
         let footer = try ThriftStruct(&cursor)
         guard !footer.has(8) else { throw ParquetError.unsupported("encrypted columns") }
@@ -54,14 +54,14 @@ package struct ParquetFile: Sendable {
     }
 
     /// Returns the bytes in `range`, which must be within the file.
-    func read(_ range: Range<Int>) async throws -> [UInt8] {
+    func read(_ range: Range<Int>) throws -> [UInt8] {
         let start = range.lowerBound - (size - tail.count)
         if start >= 0 { return Array(tail[start..<start + range.count]) }
-        return try await Self.read(range, from: source)
+        return try Self.read(range, from: source)
     }
 
-    private static func read(_ range: Range<Int>, from source: Source) async throws -> [UInt8] {
-        let bytes = try await source(range)
+    private static func read(_ range: Range<Int>, from source: Source) throws -> [UInt8] {
+        let bytes = try source(range)
         guard bytes.count == range.count else {
             throw ParquetError("The Parquet file is shorter than expected.")
         }

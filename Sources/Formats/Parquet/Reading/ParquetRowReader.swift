@@ -1,13 +1,13 @@
 /// A reader of the rows of a Parquet file, which holds about one page and the dictionary of each projected column.
 ///
 /// ```swift
-/// let file = try await ParquetFile(size: bytes.count) { Array(bytes[$0]) }
+/// let file = try ParquetFile(size: bytes.count) { Array(bytes[$0]) }
 /// var rows = try ParquetRowReader(file, fields: [ParquetField("id", .scalar(.int64), id: 1)])
-/// while let row = try await rows.next() { print(row) }
+/// while let row = try rows.next() { print(row) }
 /// ```
 ///
 /// The reader must not be used after it has thrown an error.
-package struct ParquetRowReader: Sendable {
+package struct ParquetRowReader {
     /// The maximum size of the loaded pages and dictionaries of all columns. It admits the largest `ParquetRow`.
     static let memoryMax = ParquetRow.bytesMax + (32 << 20)
     /// The size of the ranges of all columns together, above which each column requests smaller ranges.
@@ -36,8 +36,8 @@ package struct ParquetRowReader: Sendable {
     }
 
     /// Returns the values of the requested fields in the next row, or nil at the end of the file.
-    package mutating func next() async throws -> [ParquetValue]? {
-        if position == loadedEnd, try await !loadRows() { return nil }
+    package mutating func next() throws -> [ParquetValue]? {
+        if position == loadedEnd, try !loadRows() { return nil }
         try startRow()
         return try readFields(of: root)
     }
@@ -45,13 +45,13 @@ package struct ParquetRowReader: Sendable {
     /// Calls `body` with the position and the key of each remaining row. The key consists of the requested scalar
     /// fields in depth-first order, which must not be in a list or a map. The scan does not allocate for each row.
     package mutating func scanKeys(_ body: (_ position: Int, ParquetKey) throws -> Void)
-        async throws
+        throws
     {
         var key = ParquetKey([])
         var parts: [KeyPart] = []
         try Self.appendKeyParts(of: root, to: &parts)
         while true {
-            if position == loadedEnd, try await !loadRows() { return }
+            if position == loadedEnd, try !loadRows() { return }
             try startRow()
             key.bytes.removeAll(keepingCapacity: true)
             for part in parts { try append(part, to: &key) }
@@ -100,7 +100,7 @@ package struct ParquetRowReader: Sendable {
     }
 
     /// Loads at least one row of each column. Returns false at the end of the file.
-    private mutating func loadRows() async throws -> Bool {
+    private mutating func loadRows() throws -> Bool {
         while position == rowGroupEnd {
             guard try startRowGroup() else { return false }
         }
@@ -108,7 +108,7 @@ package struct ParquetRowReader: Sendable {
         var count = rowGroupEnd - position
         for index in columns.indices {
             memorySize -= columns[index].memorySize
-            try await columns[index].loadRow(from: file, bytesMax: Self.memoryMax - memorySize)
+            try columns[index].loadRow(from: file, bytesMax: Self.memoryMax - memorySize)
             memorySize += columns[index].memorySize
             count = min(count, columns[index].loadedRowCount)
         }

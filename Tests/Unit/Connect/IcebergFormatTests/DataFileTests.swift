@@ -35,20 +35,20 @@ import TextFormats
     private func read(
         _ written: (bytes: [UInt8], file: DataFile), _ schema: IcebergSchema,
         properties: [String: String] = [:]
-    ) async throws -> [[ParquetValue]] {
-        var reader = try await DataFileReader(
+    ) throws -> [[ParquetValue]] {
+        var reader = try DataFileReader(
             written.file, projection: DataFileProjection(schema: schema, properties: properties),
             dataSequenceNumber: 9
         ) { Array(written.bytes[$0]) }
         var rows: [[ParquetValue]] = []
-        while let next = try await reader.next() {
+        while let next = try reader.next() {
             #expect(next.position == rows.count)
             rows.append(next.row)
         }
         return rows
     }
 
-    @Test func `a data file returns the values and bounds of every type`() async throws {
+    @Test func `a data file returns the values and bounds of every type`() throws {
         let key = IcebergField(
             id: 20, name: "key", type: .struct([IcebergField(id: 22, name: "k", type: .int)]),
             isRequired: true)
@@ -68,7 +68,7 @@ import TextFormats
         ]
         let rows = [high, low.map { _ in .null }, low]
         let written = try write(rows, schema)
-        #expect(try await read(written, schema) == rows)
+        #expect(try read(written, schema) == rows)
         #expect(
             written.file.fileSizeInBytes == written.bytes.count && written.file.splitOffsets == [4])
         for index in 0..<8 {
@@ -106,7 +106,7 @@ import TextFormats
             metrics[6]?.nanCount == 1 && metrics[6]?.upperBound == SingleValue.encode(.float(1)))
     }
 
-    @Test func `an old data file is read in the current schema`() async throws {
+    @Test func `an old data file is read in the current schema`() throws {
         let dropped = IcebergField(
             id: 10, name: "x",
             type: .list(element: IcebergField(id: 11, name: "element", type: .int)))
@@ -126,18 +126,18 @@ import TextFormats
         let expected: [[ParquetValue]] = [
             [.int64(-1), .double(0.5), .group([.null])], [.null, .null, .null],
         ]
-        #expect(try await read(written, current) == expected.map { $0 + defaults })
+        #expect(try read(written, current) == expected.map { $0 + defaults })
         let projection = try DataFileProjection(
             keyFieldIDs: [12, 1], schema: current, properties: [:])
-        var reader = try await DataFileReader(written.file, projection: projection) {
+        var reader = try DataFileReader(written.file, projection: projection) {
             Array(written.bytes[$0])
         }
         var keys: [ParquetKey] = []
-        try await reader.scanKeys { keys.append($1) }
+        try reader.scanKeys { keys.append($1) }
         #expect(keys == [ParquetKey([.null, .int64(-1)]), ParquetKey([.null, .null])])
     }
 
-    @Test func `a file without field IDs needs a name mapping`() async throws {
+    @Test func `a file without field IDs needs a name mapping`() throws {
         let old = try ParquetSchema(
             name: "r",
             fields: [
@@ -166,24 +166,23 @@ import TextFormats
               {"field-id":2,"names":["element"],"fields":[{"field-id":3,"names":["b","a"]}]}]}]
             """
         #expect(
-            try await read(written, schema, properties: ["schema.name-mapping.default": mapping])
+            try read(written, schema, properties: ["schema.name-mapping.default": mapping])
                 == [row])
-        await #expect(throws: IcebergError.self) { try await read(written, schema) }
+        #expect(throws: IcebergError.self) { try read(written, schema) }
     }
 
-    @Test func `null row lineage columns inherit from the data file`() async throws {
+    @Test func `null row lineage columns inherit from the data file`() throws {
         let schema = schema(.int).withRowLineage
         let kept: [ParquetValue] = [.int32(1), .int64(5), .int64(2)]
         var written = try write([kept, [.int32(2), .null, .null]], schema)
         written.file.firstRowID = 100
-        #expect(try await read(written, schema) == [kept, [.int32(2), .int64(101), .int64(9)]])
+        #expect(try read(written, schema) == [kept, [.int32(2), .int64(101), .int64(9)]])
     }
 
-    @Test func `a position delete file applies only to the data files that it names`() async throws
-    {
+    @Test func `a position delete file applies only to the data files that it names`() throws {
         let positions = try RowPositions([70_000, 0, 63, 64])
         let own = try PositionDeletes.write(positions, of: dataFile, path: "d", properties: [:])
-        let read = try await PositionDeletes.read(own.file, forDataFile: dataFile.path) {
+        let read = try PositionDeletes.read(own.file, forDataFile: dataFile.path) {
             Array(own.bytes[$0])
         }
         #expect(read == positions)
@@ -196,28 +195,27 @@ import TextFormats
             IcebergSchema(fields: [.deletedFilePath, .deletedPosition, row]))
         var file = written
         file.content = .positionDeletes
-        let foreign = try await PositionDeletes.read(file, forDataFile: "b") { Array(bytes[$0]) }
+        let foreign = try PositionDeletes.read(file, forDataFile: "b") { Array(bytes[$0]) }
         #expect(foreign.sorted() == [2])
-        await #expect(throws: IcebergError.self) {
-            try await PositionDeletes.read(file, forDataFile: "b") { _ in Array(bytes.dropLast()) }
+        #expect(throws: IcebergError.self) {
+            try PositionDeletes.read(file, forDataFile: "b") { _ in Array(bytes.dropLast()) }
         }
     }
 
-    @Test func `deletion vectors return their positions with each kind of container`() async throws
-    {
+    @Test func `deletion vectors return their positions with each kind of container`() throws {
         let bitmap = Array(stride(from: 65_536, to: 80_000, by: 2))
         let sets = try [[], [5], bitmap, [1, 9] + bitmap + Array(190_000..<270_000)].map {
             try RowPositions($0)
         }
         let (bytes, files) = DeletionVector.write(sets.map { (dataFile, $0) }, path: "p")
         for (file, positions) in zip(files, sets) {
-            let read = try await PositionDeletes.read(file, forDataFile: dataFile.path) {
+            let read = try PositionDeletes.read(file, forDataFile: dataFile.path) {
                 Array(bytes[$0])
             }
             #expect(read == positions)
         }
-        await #expect(throws: IcebergError.self) {
-            try await PositionDeletes.read(files[1], forDataFile: dataFile.path) {
+        #expect(throws: IcebergError.self) {
+            try PositionDeletes.read(files[1], forDataFile: dataFile.path) {
                 bytes[$0].map { $0 == 5 ? 6 : $0 }
             }
         }

@@ -59,64 +59,64 @@ import Testing
         return bytes
     }
 
-    private func read(_ bytes: [UInt8], fields: [ParquetField]) async throws -> [[ParquetValue]] {
+    private func read(_ bytes: [UInt8], fields: [ParquetField]) throws -> [[ParquetValue]] {
         var reader = try ParquetRowReader(
-            await ParquetFile(size: bytes.count) { Array(bytes[$0]) }, fields: fields)
+            ParquetFile(size: bytes.count) { Array(bytes[$0]) }, fields: fields)
         var rows: [[ParquetValue]] = []
-        while let row = try await reader.next() { rows.append(row) }
+        while let row = try reader.next() { rows.append(row) }
         return rows
     }
 
     @Test(arguments: fixtures)
-    func `the reader returns the rows that pyarrow and DuckDB wrote`(name: String) async throws {
-        let rows = try await read(fixture(name), fields: fields)
+    func `the reader returns the rows that pyarrow and DuckDB wrote`(name: String) throws {
+        let rows = try read(fixture(name), fields: fields)
         #expect(rows.count >= 150)
         #expect(rows.indices.first { rows[$0] != row($0) } == nil)
     }
 
     @Test(arguments: ParquetCodec.allCases)
     func `the reader returns the rows of the writer with each codec`(codec: ParquetCodec)
-        async throws
+        throws
     {
         let rows = (0..<200).map(row)
-        #expect(try await read(write(rows, fields: fields, codec: codec), fields: fields) == rows)
+        #expect(try read(write(rows, fields: fields, codec: codec), fields: fields) == rows)
     }
 
-    @Test func `a large file is read in ranges of about one MiB`() async throws {
+    @Test func `a large file is read in ranges of about one MiB`() throws {
         let fields = [ParquetField("value", .scalar(.bytes))]
         let rows = (0..<100).map { [ParquetValue.bytes(Array(repeating: $0, count: 50_000))] }
         let bytes = try write(rows, fields: fields)
-        try await confirmation(expectedCount: 4...8) { request in
-            let file = try await ParquetFile(size: bytes.count) { range in
+        try confirmation(expectedCount: 4...8) { request in
+            let file = try ParquetFile(size: bytes.count) { range in
                 request()
                 #expect(range.count <= 1 << 20)
                 return Array(bytes[range])
             }
             var reader = try ParquetRowReader(file, fields: fields)
-            for row in rows { #expect(try await reader.next() == row) }
+            for row in rows { #expect(try reader.next() == row) }
         }
     }
 
-    @Test func `a key scan returns the keys of the rows`() async throws {
+    @Test func `a key scan returns the keys of the rows`() throws {
         let bytes = try fixture("delta")
-        let file = try await ParquetFile(size: bytes.count) { Array(bytes[$0]) }
+        let file = try ParquetFile(size: bytes.count) { Array(bytes[$0]) }
         var reader = try ParquetRowReader(file, fields: Array(fields.prefix(8)))
         var keys: [ParquetKey] = []
-        try await reader.scanKeys { keys.append($1) }
+        try reader.scanKeys { keys.append($1) }
         #expect(keys == (0..<file.rowCount).map { ParquetKey(Array(row($0).prefix(8))) })
     }
 
-    @Test func `a damaged page and an inexact time are errors`() async throws {
+    @Test func `a damaged page and an inexact time are errors`() throws {
         var bytes = try write([[.string("needle")]], fields: [fields[4]])
         bytes[try #require(bytes.firstIndex(of: UInt8(ascii: "n")))] += 1
-        await #expect(throws: ParquetError.corrupt("a page has the wrong checksum")) {
-            try await read(bytes, fields: [fields[4]])
+        #expect(throws: ParquetError.corrupt("a page has the wrong checksum")) {
+            try read(bytes, fields: [fields[4]])
         }
-        await #expect(
+        #expect(
             throws: ParquetError.unsupported(
                 "a time that the requested unit cannot represent exactly")
         ) {
-            try await read(
+            try read(
                 fixture("plain"),
                 fields: [ParquetField("nanos", .scalar(.timestampMillis), isOptional: true)])
         }
@@ -124,7 +124,7 @@ import Testing
 
     @Test(arguments: fixtures)
     func `a mutated file yields all its rows or an error, and never traps`(name: String)
-        async throws
+        throws
     {
         let original = try fixture(name)
         var errorCount = 0
@@ -137,7 +137,7 @@ import Testing
                 for index in start..<start + length { bytes[index] = UInt8(byte) }
             }
             do {
-                #expect(try await read(bytes, fields: fields).count == 150, "seed \(seed)")
+                #expect(try read(bytes, fields: fields).count == 150, "seed \(seed)")
             } catch is ParquetError {
                 errorCount += 1
             }
