@@ -22,7 +22,7 @@ extension IcebergField {
     static let rowID = Self(id: 2_147_483_540, name: "_row_id", type: .long)
     static let lastUpdatedSequenceNumber = Self(
         id: 2_147_483_539, name: "_last_updated_sequence_number", type: .long)
-    static let deletedFilePath = Self(
+    package static let deletedFilePath = Self(
         id: 2_147_483_546, name: "file_path", type: .string, isRequired: true)
     static let deletedPosition = Self(id: 2_147_483_545, name: "pos", type: .long, isRequired: true)
 }

@@ -1,4 +1,4 @@
-internal import Parquet
+package import Parquet
 internal import SchemaFormats
 internal import TextFormats
 
@@ -171,7 +171,7 @@ extension PartitionTuple {
 
 extension ParquetValue {
     /// Converts a partition value to the form that it has in a new row of `type`, which may have been promoted.
-    func promoted(to type: IcebergType?) -> ParquetValue {
+    package func promoted(to type: IcebergType?) -> ParquetValue {
         if type == .long, case .int32(let number) = self { return .int64(Int64(number)) }
         if type == .double, case .float(let number) = self { return .double(Double(number)) }
         if case .decimal = type, case .bytes(let bytes) = self {

@@ -25,6 +25,18 @@ package struct ParquetKey: Hashable, Sendable {
         }
     }
 
+    /// The bytes of each value, or nil for a null. A number is little-endian.
+    package var parts: [[UInt8]?] {
+        var (parts, rest) = ([[UInt8]?](), bytes[...])
+        while !rest.isEmpty {
+            let length = rest.suffix(4).reversed().reduce(0) { $0 << 8 | Int($1) }
+            rest = rest.dropLast(4)
+            parts.append(length == 0 ? nil : Array(rest.suffix(length - 1)))
+            rest = rest.dropLast(max(length - 1, 0))
+        }
+        return parts.reversed()
+    }
+
     package func hash(into hasher: inout Hasher) {
         // One round for eight bytes is much cheaper than an array's round for each element.
         var word: UInt64 = 0

@@ -1,0 +1,93 @@
+internal import ConnectAPI
+internal import IcebergCore
+internal import IcebergFormat
+internal import Parquet
+
+/// The live rows that a `RowFinder` has found in one snapshot. They are valid only for a child of that snapshot.
+struct MatchedRows {
+    struct Row {
+        let position: Int
+        let key: ParquetKey
+    }
+
+    struct File {
+        let source: FileWithDeletes
+        /// The rows that the snapshot has already deleted.
+        let deleted: RowPositions
+        /// The matches in ascending order of position.
+        let rows: [Row]
+    }
+
+    let files: TableFiles
+    let schema: IcebergSchema
+    let matched: [File]
+
+    /// Calls `body` once for each of `keys` that has a row, with that row's values of some columns.
+    ///
+    /// If a key has several rows, this method reads a row of the newest file.
+    ///
+    /// - Parameter columns: The positions of top-level columns in the schema of the keys.
+    func readValues(
+        ofColumns columns: [Int], for keys: Set<ParquetKey>,
+        _ body: (ParquetKey, [ParquetValue]) throws(ConnectError) -> Void
+    ) throws(ConnectError) {
+        try ConnectError.catching {
+            let projection = try DataFileProjection(
+                schema: IcebergSchema(fields: columns.map { schema.fields[$0] }),
+                properties: files.metadata.properties)
+            var unread = keys
+            let newestFirst = matched.sorted {
+                $0.source.data.sequenceNumber > $1.source.data.sequenceNumber
+            }
+            for file in newestFirst {
+                var rows = file.rows.filter { unread.remove($0.key) != nil }[...]
+                guard !rows.isEmpty else { continue }
+                var reader = try files.reader(of: file.source.data.file, projection: projection)
+                while let wanted = rows.first, let (position, values) = try reader.next() {
+                    guard position == wanted.position else { continue }
+                    try body(wanted.key, values)
+                    rows.removeFirst()
+                }
+            }
+        }
+    }
+
+    /// Writes the position delete files or the deletion vectors that delete the rows. The caller adds its data files to
+    /// the result.
+    func writeDeletes() throws(ConnectError) -> FileChanges {
+        try ConnectError.catching {
+            var changes = FileChanges()
+            var vectors: [(dataFile: DataFile, positions: RowPositions)] = []
+            for file in matched {
+                let data = file.source.data
+                var deleted = try RowPositions(file.rows.lazy.map(\.position))
+                deleted.formUnion(file.deleted)
+                changes.removed += file.source.exclusiveDeletes
+                if (0..<Int(data.file.recordCount)).allSatisfy(deleted.contains) {
+                    changes.removed.append(data)
+                } else if files.metadata.formatVersion >= 3 {
+                    vectors.append((data.file, deleted))
+                } else {
+                    changes.added.append(try writePositionDeletes(deleted, of: data.file))
+                }
+            }
+            if !vectors.isEmpty {
+                let path = files.newLocation(.deletionVectors)
+                let puffin = DeletionVector.write(vectors, path: path)
+                try files.write(puffin.bytes, to: path)
+                changes.added += puffin.files
+            }
+            return changes
+        }
+    }
+
+    private func writePositionDeletes(_ positions: RowPositions, of data: DataFile) throws
+        -> DataFile
+    {
+        let (bytes, file) = try PositionDeletes.write(
+            positions, of: data, path: files.newLocation(.positionDeletes),
+            properties: files.metadata.properties)
+        try files.write(bytes, to: file.path)
+        return file
+    }
+}

@@ -1,0 +1,81 @@
+internal import ConnectAPI
+internal import IcebergCatalog
+internal import IcebergCore
+internal import IcebergFormat
+internal import Parquet
+
+/// The search for the rows that one table batch replaces or deletes. All commit attempts of the batch share a finder.
+final class RowFinder {
+    private let columns: KeyColumns
+    private let keys: Set<ParquetKey>
+    private let filter: KeyFilter
+    /// The matches of each scanned data file, including deleted rows. A data file never changes.
+    private var matchesByPath: [String: [MatchedRows.Row]] = [:]
+
+    /// Creates a finder of `keys`, which `columns` must have created.
+    init(keys: Set<ParquetKey>, columns: KeyColumns) {
+        (self.keys, self.columns) = (keys, columns)
+        filter = KeyFilter(keys: keys, columns: columns)
+    }
+
+    /// Returns the live rows of `parent` that have one of the keys, in all partitions.
+    ///
+    /// Throws a fatal error if the table has format version 1, or if the snapshot has equality deletes.
+    func find(in files: TableFiles, parent: Snapshot?) throws(ConnectError) -> MatchedRows {
+        guard files.metadata.formatVersion >= 2 else {
+            throw ConnectError(
+                .fatal,
+                "The table \(files.table.identifier) has format version 1, which cannot delete rows.",
+                remedy: "Upgrade the table to format version 2 with another engine.")
+        }
+        let index = try ConnectError.catching { try scan(files, parent: parent) }
+        guard !index.hasEqualityDeletes else {
+            throw ConnectError(
+                .fatal,
+                "The table \(files.table.identifier) has equality deletes, so the sink cannot apply upserts to it.",
+                remedy:
+                    "Stop the writer of the equality deletes, and remove them by rewriting the table with another engine."
+            )
+        }
+        var matched: [MatchedRows.File] = []
+        for source in index.files {
+            let deleted = try ConnectError.catching {
+                try files.positions(deletedFrom: source.data.file, by: source.effectiveDeletes)
+            }
+            let rows = matchesByPath[source.data.file.path, default: []]
+                .filter { !deleted.contains($0.position) }
+            guard !rows.isEmpty else { continue }
+            matched.append(MatchedRows.File(source: source, deleted: deleted, rows: rows))
+        }
+        return MatchedRows(files: files, schema: columns.schema, matched: matched)
+    }
+
+    /// Returns the data files that have matches, with their delete files.
+    private func scan(_ files: TableFiles, parent: Snapshot?) throws -> DeleteIndex {
+        let fieldIDs = columns.fields.map(\.id)
+        let projection = try DataFileProjection(
+            keyFieldIDs: fieldIDs, schema: columns.schema, properties: files.metadata.properties)
+        let manifests = try files.manifests(of: parent)
+        var matched: [LiveFile] = []
+        try files.forEachDataFile(in: manifests, columns: Set(fieldIDs)) { data in
+            guard filter.mayMatch(data.file) else { return }
+            let rows =
+                try matchesByPath[data.file.path]
+                ?? matches(in: files.reader(of: data.file, projection: projection))
+            matchesByPath[data.file.path] = rows
+            if !rows.isEmpty { matched.append(data) }
+        }
+        return try files.deleteIndex(for: matched, in: manifests)
+    }
+
+    private func matches(in reader: consuming DataFileReader) throws -> [MatchedRows.Row] {
+        var rows: [MatchedRows.Row] = []
+        let keys = keys
+        try reader.scanKeys { position, key in
+            // Storing `key` itself would make the reader allocate a new buffer.
+            guard let index = keys.firstIndex(of: key) else { return }
+            rows.append(MatchedRows.Row(position: position, key: keys[index]))
+        }
+        return rows
+    }
+}

@@ -1,0 +1,146 @@
+internal import Bytes
+internal import ConnectAPI
+internal import IcebergCatalog
+internal import IcebergCore
+internal import IcebergFormat
+internal import Model
+internal import Parquet
+
+/// The clock, the random numbers and the interruption that the operations on tables use.
+struct TableEnvironment {
+    let interruption: Interruption
+    let now: () -> Timestamp
+    var random: () -> UInt64 = { UInt64.random(in: .min ... .max) }
+}
+
+/// The files of one loaded table. The methods throw `IcebergError` or `ConnectError`.
+struct TableFiles {
+    /// The maximum size of a manifest or a manifest list that is read.
+    private static let manifestBytesMax = 64 << 20
+
+    let table: LoadedTable
+    let environment: TableEnvironment
+    let locations: FileLocations
+
+    var metadata: TableMetadata { table.metadata }
+
+    init(_ table: LoadedTable, environment: TableEnvironment) {
+        (self.table, self.environment) = (table, environment)
+        locations = FileLocations(table: table.metadata)
+    }
+
+    func newLocation(_ kind: FileLocations.Kind) -> String {
+        locations.newLocation(kind, random: .random(environment.random))
+    }
+
+    func write(_ bytes: [UInt8], to location: String) throws(ConnectError) {
+        try environment.interruption.check()
+        try table.io.write(SharedBytes(bytes), to: location)
+    }
+
+    /// Returns the manifests of a snapshot, or none if the snapshot is nil.
+    func manifests(of snapshot: Snapshot?) throws -> [ManifestFile] {
+        guard let snapshot else { return [] }
+        return try ManifestList.read(read(snapshot.manifestList))
+    }
+
+    func forEachLiveEntry(
+        in manifest: ManifestFile, metrics: ManifestReader.MetricsSelection,
+        _ body: (ManifestEntry) throws -> Void
+    ) throws {
+        var reader = try ManifestReader(
+            read(manifest.path), manifest: manifest, table: metadata, metrics: metrics)
+        while let entry = try reader.next() {
+            if entry.isLive { try body(entry) }
+        }
+    }
+
+    /// Calls `body` for each live data file, with the metrics of `columns`. Only one manifest is in memory at a time.
+    func forEachDataFile(
+        in manifests: [ManifestFile], columns: Set<Int> = [], _ body: (LiveFile) throws -> Void
+    ) throws {
+        try forEachFile(in: manifests.filter { $0.content == .data }, columns: columns, body)
+    }
+
+    func forEachDeleteFile(in manifests: [ManifestFile], _ body: (LiveFile) throws -> Void) throws {
+        try forEachFile(
+            in: manifests.filter { $0.content == .deletes },
+            columns: [IcebergField.deletedFilePath.id], body)
+    }
+
+    func deleteIndex(for dataFiles: [LiveFile], in manifests: [ManifestFile]) throws -> DeleteIndex
+    {
+        var index = DeleteIndex(dataFiles: dataFiles)
+        try forEachDeleteFile(in: manifests) { index.add($0) }
+        return index
+    }
+
+    /// Returns the positions that `deletes` delete from a data file.
+    func positions(deletedFrom data: DataFile, by deletes: [LiveFile]) throws -> RowPositions {
+        var positions = RowPositions()
+        for delete in deletes {
+            positions.formUnion(
+                try PositionDeletes.read(
+                    delete.file, forDataFile: data.path, source: source(of: delete.file)))
+        }
+        return positions
+    }
+
+    /// Returns a reader of all rows of a data file, including deleted rows.
+    func reader(of file: DataFile, projection: DataFileProjection, sequenceNumber: Int64? = nil)
+        throws -> DataFileReader
+    {
+        var identityValues: [Int: ParquetValue] = [:]
+        for (field, value) in zip(
+            metadata.spec(id: file.specID)?.fields ?? [], file.partition.values)
+        where field.transform == .identity {
+            identityValues[field.sourceID] = value
+        }
+        return try DataFileReader(
+            file, projection: projection, identityValues: identityValues,
+            dataSequenceNumber: sequenceNumber, source: source(of: file))
+    }
+
+    private func forEachFile(
+        in manifests: [ManifestFile], columns: Set<Int>, _ body: (LiveFile) throws -> Void
+    ) throws {
+        for manifest in manifests where manifest.liveFileCount > 0 {
+            try forEachLiveEntry(in: manifest, metrics: .columns(columns)) {
+                try body(LiveFile($0, in: manifest))
+            }
+        }
+    }
+
+    private func read(_ location: String) throws(ConnectError) -> [UInt8] {
+        try environment.interruption.check()
+        return try table.io.read(location, bytesMax: Self.manifestBytesMax).array
+    }
+
+    private func source(of file: DataFile) -> ParquetFile.Source {
+        { range in
+            try environment.interruption.check()
+            return try table.io.read(
+                file.path, range: Int64(range.lowerBound)..<Int64(range.upperBound)
+            ).array
+        }
+    }
+}
+
+extension ConnectError {
+    /// Runs an operation on the files of a table, and converts its error.
+    static func catching<Result>(_ body: () throws -> Result) throws(ConnectError) -> Result {
+        do {
+            return try body()
+        } catch let error as ConnectError {
+            throw error
+        } catch let error as IcebergError {
+            switch error.kind {
+            case .invalid: throw ConnectError(.failed, error.description)
+            case .unsupported: throw ConnectError(.fatal, error.description)
+            case .conflict: throw ConnectError(.retriable, error.description)
+            }
+        } catch {
+            throw ConnectError(.failed, "\(error)")
+        }
+    }
+}

@@ -1,0 +1,48 @@
+package import IcebergFormat
+package import Parquet
+
+/// A test of whether the metrics of a data file admit any key of a set (Java's `InclusiveMetricsEvaluator`).
+package struct KeyFilter: Sendable {
+    private struct Column {
+        let field: IcebergField
+        let hasNull: Bool
+        /// The values other than null, in the single-value encoding and in ascending order.
+        let values: [[UInt8]]
+
+        func mayMatch(_ metrics: ColumnMetrics) -> Bool {
+            if hasNull, metrics.nullCount != 0 { return true }
+            var (low, high) = (0, values.count)
+            while let lower = metrics.lowerBound, low < high {
+                let middle = (low + high) / 2
+                if SingleValue.compare(values[middle], lower, as: field.type) == -1 {
+                    low = middle + 1
+                } else {
+                    high = middle
+                }
+            }
+            guard low < values.count else { return false }
+            guard let upper = metrics.upperBound else { return true }
+            return SingleValue.compare(values[low], upper, as: field.type) != 1
+        }
+    }
+
+    private var columns: [Column] = []
+
+    package init(keys: some Sequence<ParquetKey>, columns: KeyColumns) {
+        let parts = keys.map(\.parts)
+        // Bounds exclude NaN, so a floating-point column excludes no file.
+        for (index, field) in columns.fields.enumerated()
+        where field.type != .float && field.type != .double {
+            let values = parts.compactMap { $0[index] }.sorted {
+                SingleValue.compare($0, $1, as: field.type) == -1
+            }
+            self.columns.append(
+                Column(field: field, hasNull: values.count < parts.count, values: values))
+        }
+    }
+
+    /// Returns false only if the file has none of the keys. A missing or malformed bound excludes nothing.
+    package func mayMatch(_ file: DataFile) -> Bool {
+        columns.allSatisfy { column in file.metrics[column.field.id].map(column.mayMatch) ?? true }
+    }
+}
