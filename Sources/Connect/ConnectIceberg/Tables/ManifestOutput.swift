@@ -39,7 +39,9 @@ struct ManifestOutput {
         try files.write(bytes, to: manifest.path)
         if manifest.existing.files > 0 {
             // The manifest replaces committed manifests. The reader throws if an entry is missing or malformed.
-            try files.forEachLiveEntry(in: manifest, metrics: .noColumns) { _ in }
+            var listed = manifest
+            listed.sequenceNumber = files.metadata.nextSequenceNumber
+            try files.forEachLiveEntry(in: listed, metrics: .noColumns) { _ in }
         }
         written.append(manifest)
     }

@@ -1,4 +1,4 @@
-package import IcebergFormat
+internal import IcebergFormat
 
 /// A data file with the position delete files and deletion vectors that apply to it (Java's `FileScanTask`).
 package struct FileWithDeletes: Sendable {
