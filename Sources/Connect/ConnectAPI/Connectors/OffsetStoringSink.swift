@@ -25,6 +25,9 @@ package enum SinkOffsetChange: Hashable, Sendable {
 
 /// A source of information about the partitions of a sink's topics. It uses the credentials of the sink's consumer.
 package protocol SinkPartitionLookup {
+    /// Returns the topics that `topics` names, or the existing topics that match `topics.regex`. The call may block.
+    func subscribedTopics() throws(ConnectError) -> [String]
+
     /// Returns the state of every partition of `topics`. A topic that does not exist has no partitions. The call
     /// blocks, and sends a few requests to each broker regardless of the number of partitions.
     func partitionStates(of topics: [String]) throws(ConnectError) -> [SinkPartition:

@@ -3,6 +3,7 @@ internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
 internal import Model
+internal import Patterns
 internal import Records
 
 /// The blocking lookups of partitions and records for a sink that stores offsets with its data.
@@ -15,6 +16,20 @@ struct SinkTopicLookup: SinkPartitionLookup {
         // Use the consumer's credentials, which may describe the topics. The admin client may have no credentials.
         scanner = try TopicScanner(services, role: .consumer)
         scanner.readsOnlyCommitted = false
+    }
+
+    func subscribedTopics() throws(ConnectError) -> [String] {
+        let config = services.setup.config
+        let named = config[ConnectorSetting.topics].filter { !$0.isEmpty }
+        guard named.isEmpty else { return Set(named).sorted() }
+        let topics = try scanner.admin.perform("list the topics") { try await $0.listTopics() }
+        do {
+            let pattern = try CapturingPattern(config[ConnectorSetting.topicsPattern])
+            return try topics.filter { try !$0.isInternal && pattern.matches($0.name.text) }
+                .map(\.name.text)
+        } catch {
+            throw ConnectError(.config, "The setting topics.regex cannot be applied: \(error).")
+        }
     }
 
     func partitionStates(of topics: [String]) throws(ConnectError) -> [SinkPartition:

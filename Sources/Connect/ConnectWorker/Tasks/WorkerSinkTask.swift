@@ -156,6 +156,10 @@ final class WorkerSinkTask: OffsetStoringSinkTaskContext, WorkerTaskContext, Err
         }
     }
 
+    func subscribedTopics() throws(ConnectError) -> [String] {
+        try SinkTopicLookup(services).subscribedTopics()
+    }
+
     func partitionStates(of topics: [String]) throws(ConnectError) -> [SinkPartition:
         SinkPartitionState]
     {

@@ -3,7 +3,6 @@ internal import ConnectAPI
 internal import ConnectCore
 internal import ConnectVerification
 internal import Model
-internal import Patterns
 internal import Records
 
 /// Checks that the database tables of a sink connector match the topics that the connector reads
@@ -31,7 +30,7 @@ final class SinkVerification {
     }
 
     func run() throws -> [TableComparisonResult] {
-        let topics = try subscribedTopics()
+        let topics = try SinkTopicLookup(session.services).subscribedTopics()
         let ranges = try session.scanner.offsetRanges(of: topics)
         try waitUntilCommitted(ranges)
         try session.readTopics(ranges) { try addExpectedChanges($0, isInWindow: false) }
@@ -95,15 +94,6 @@ final class SinkVerification {
                     + "since then are only in the table. A topic keeps all rows only with cleanup.policy=compact."
             )
         }
-    }
-
-    private func subscribedTopics() throws -> [String] {
-        let config = session.services.setup.config
-        let named = config[ConnectorSetting.topics].filter { !$0.isEmpty }
-        guard named.isEmpty else { return Set(named).sorted() }
-        let pattern = try CapturingPattern(config[ConnectorSetting.topicsPattern])
-        return try session.scanner.admin.perform("list the topics") { try await $0.listTopics() }
-            .filter { try !$0.isInternal && pattern.matches($0.name.text) }.map(\.name.text)
     }
 
     private func waitUntilCommitted(_ ranges: TopicScanner.OffsetRanges) throws {
