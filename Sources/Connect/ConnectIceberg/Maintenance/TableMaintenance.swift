@@ -1,0 +1,168 @@
+internal import ConnectAPI
+internal import IcebergCatalog
+internal import IcebergCore
+internal import IcebergFormat
+internal import Model
+
+/// The compaction, the expiry and the cleanup of one table. A task keeps one instance for each table.
+final class TableMaintenance {
+    private enum Step: String, CaseIterable {
+        case compaction = "The compaction"
+        case expiry = "The expiry of snapshots"
+        case cleanup = "The deletion of expired files"
+    }
+
+    /// The time for which a failed step is not repeated.
+    static let failureBackoff = Duration.seconds(300)
+    /// The time after which a cleanup pauses until the next run.
+    static let cleanupTimeMax = Duration.seconds(5)
+    /// The number of commits that one compaction attempts while other writers win.
+    static let commitAttemptsMax = 4
+
+    private let catalog: any Catalog
+    private let branch: String
+    private let environment: TableEnvironment
+    private var budget = CompactionBudget()
+    private var expiredAt: Timestamp
+    private var cleanup: FileCleanup?
+    private var failed: [Step: (error: ConnectError, time: Timestamp)] = [:]
+
+    init(catalog: any Catalog, branch: String, environment: TableEnvironment) {
+        (self.catalog, self.branch, self.environment) = (catalog, branch, environment)
+        expiredAt = environment.now()
+    }
+
+    /// Performs the work that is due, unless the sink does not own the table. A run without due work performs no I/O.
+    ///
+    /// A run rewrites at most `CompactionPlanner.weightMax`, and returns early after an interruption.
+    ///
+    /// - Parameters:
+    ///   - table: The newest version that the caller knows. The run replaces it with the newest version that it sees,
+    ///     which may include commits of other writers, so the caller must validate it.
+    ///   - keyFieldIDs: The columns that get full bounds in rewritten files.
+    /// - Returns: The failures of the steps that have not been repeated since, for warnings.
+    func run(on table: inout LoadedTable, keyFieldIDs: [Int] = []) -> [ConnectError] {
+        for step in Step.allCases where !environment.interruption.isRequested {
+            let identity = catalog.identity(of: table.identifier)
+            guard TableOwnership.isOwned(table.metadata, identity: identity) else { return [] }
+            if let time = failed[step]?.time, environment.now() - time < Self.failureBackoff {
+                continue
+            }
+            failed[step] = nil
+            do throws(ConnectError) {
+                try ConnectError.catching {
+                    switch step {
+                    case .compaction: try compact(&table, keyFieldIDs: keyFieldIDs)
+                    case .expiry: try expire(&table)
+                    case .cleanup: try cleanUp(table)
+                    }
+                }
+            } catch {
+                guard error.kind != .interrupted else { break }
+                var failure = error
+                failure.message =
+                    "\(step.rawValue) of the table \(table.identifier) failed. \(error.message)"
+                failed[step] = (failure, environment.now())
+            }
+        }
+        return Step.allCases.compactMap { failed[$0]?.error }
+    }
+
+    private func compact(_ table: inout LoadedTable, keyFieldIDs: [Int]) throws {
+        guard let head = table.metadata.head(of: branch) else { return }
+        budget.observe(head: head, of: table.metadata, now: environment.now())
+        guard budget.isPlanDue(now: environment.now()) else { return }
+        let files = TableFiles(table, environment: environment)
+        let manifests = try files.manifests(of: head)
+        let groups = try plan(manifests, files: files)
+        guard !groups.isEmpty else { return }
+        var isCommitted = false
+        defer { if !isCommitted { budget.discardPlan() } }
+        var compaction = try Compaction(groups: groups, manifests: manifests, files: files)
+        do {
+            try compaction.rewrite(keyFieldIDs: keyFieldIDs)
+        } catch {
+            // No commit has named these files. A failure that repeats would otherwise leak files each time.
+            for file in compaction.outputs { try table.io.delete(file.path) }
+            throw error
+        }
+        isCommitted = try commit(compaction, to: &table)
+    }
+
+    private func plan(_ manifests: [ManifestFile], files: TableFiles) throws -> [CompactionGroup] {
+        var planner = CompactionPlanner(locations: files.locations)
+        try files.forEachDeleteFile(in: manifests) { planner.add($0.file) }
+        try files.forEachDataFile(in: manifests) { planner.add($0.file) }
+        let (groups, deferredWeight) = planner.plan(budget: budget.balance)
+        budget.spend(on: groups, deferredWeight: deferredWeight, now: environment.now())
+        return groups
+    }
+
+    /// Returns false if other writers have changed the inputs or have won each attempt.
+    private func commit(_ compaction: Compaction, to table: inout LoadedTable) throws -> Bool {
+        for _ in 0..<Self.commitAttemptsMax {
+            let files = TableFiles(table, environment: environment)
+            guard let changes = try compaction.changes(toBranch: branch, of: files) else { break }
+            let producer = SnapshotProducer(files: files, branch: branch, mergesManifests: false)
+            if try commit(producer.produce(changes).commit, to: &table) { return true }
+        }
+        return false
+    }
+
+    private func expire(_ table: inout LoadedTable) throws {
+        guard cleanup == nil else { return }
+        let expiry = try SnapshotExpiry(table: table.metadata, now: environment.now())
+        guard expiry.isDue(previous: expiredAt, now: environment.now()),
+            try commit(expiry.commit, to: &table)
+        else { return }
+        expiredAt = environment.now()
+        guard table.metadata.permitsFileDeletion else { return }
+        try reload(&table)
+        cleanup = try expiry.cleanup(confirmedBy: table.metadata)
+    }
+
+    private func cleanUp(_ table: LoadedTable) throws {
+        // An error discards the cleanup, because an unread manifest may reach any file.
+        guard var cleanup = cleanup.take(), table.metadata.permitsFileDeletion else { return }
+        let files = TableFiles(table, environment: environment)
+        let deadline = environment.now() + Self.cleanupTimeMax
+        while let step = cleanup.nextStep() {
+            try environment.interruption.check()
+            switch step {
+            case .readManifestList(let snapshot):
+                try cleanup.didRead(files.manifests(of: snapshot), of: snapshot)
+            case .readManifest(let manifest):
+                try files.forEachLiveEntry(in: manifest, metrics: .noColumns) {
+                    cleanup.didRead(liveFile: $0.file.path)
+                }
+            case .delete(let location): try table.io.delete(location)
+            }
+            if environment.now() >= deadline {
+                self.cleanup = cleanup
+                return
+            }
+        }
+    }
+
+    /// Sends a commit once, and updates `table`. Returns false after a conflict.
+    private func commit(_ commit: TableCommit, to table: inout LoadedTable) throws(ConnectError)
+        -> Bool
+    {
+        switch try catalog.commit(commit, to: table) {
+        case .committed(let committed):
+            table = committed
+            return true
+        case .notConfirmed(let cause, let isConflict):
+            guard isConflict else { throw cause }
+            try reload(&table)
+            return false
+        }
+    }
+
+    private func reload(_ table: inout LoadedTable) throws(ConnectError) {
+        guard let loaded = try catalog.loadTable(table.identifier),
+            loaded.metadata.uuid == table.metadata.uuid
+        else { throw ConnectError(.failed, "The table was dropped or replaced.") }
+        table = loaded
+    }
+}
