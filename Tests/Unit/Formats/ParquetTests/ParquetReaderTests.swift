@@ -86,15 +86,15 @@ import Testing
         let fields = [ParquetField("value", .scalar(.bytes))]
         let rows = (0..<100).map { [ParquetValue.bytes(Array(repeating: $0, count: 50_000))] }
         let bytes = try write(rows, fields: fields)
-        try confirmation(expectedCount: 4...8) { request in
-            let file = try ParquetFile(size: bytes.count) { range in
-                request()
-                #expect(range.count <= 1 << 20)
-                return Array(bytes[range])
-            }
-            var reader = try ParquetRowReader(file, fields: fields)
-            for row in rows { #expect(try reader.next() == row) }
+        var requests = 0
+        let file = try ParquetFile(size: bytes.count) { range in
+            requests += 1
+            #expect(range.count <= 1 << 20)
+            return Array(bytes[range])
         }
+        var reader = try ParquetRowReader(file, fields: fields)
+        for row in rows { #expect(try reader.next() == row) }
+        #expect((4...8).contains(requests))
     }
 
     @Test func `a key scan returns the keys of the rows`() throws {
