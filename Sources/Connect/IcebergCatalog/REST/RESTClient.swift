@@ -90,10 +90,11 @@ final class RESTClient {
 
     private func sign(_ request: inout HTTPClientRequest) throws(ConnectError) {
         if signer == nil {
+            let keyPrefix = properties["rest.access-key-id"] == nil ? "s3." : "rest."
             signer = AWSServiceSigner(
                 service: properties["rest.signing-name"] ?? Self.defaultSigningName,
                 region: try properties.region(preferring: "rest.signing-region"),
-                credentials: try properties.awsCredentials(prefix: "rest."),
+                credentials: try properties.awsCredentials(prefix: keyPrefix),
                 environment: environment)
         }
         // The signature needs the header Authorization, so a token moves to the header that Java uses.

@@ -1,5 +1,6 @@
 import ConnectAPI
 import IcebergFormat
+import Model
 import Platform
 import Testing
 
@@ -11,14 +12,14 @@ final class TestWarehouse: PluginContext {
     let log = PluginLog { _, event, _ in Issue.record("The catalog logged \(event).") }
     let interruption = Interruption()
     var workerProperties: [String: String] = [:]
-    let currentTimeMillis: Int64 = 1_700_000_000_000
+    let currentTimeMillis = SystemClock.wall().rawValue
     let uptime = Duration.zero
 
     let files = LinuxFileSystem()
     let root: String
     let orders = TableIdentifier(namespace: ["sales"], name: "orders")
 
-    init() throws { root = try files.createTemporaryDirectory(prefix: "warehouse") }
+    init() throws { root = try files.createTemporaryDirectory(prefix: "/tmp/martlet-warehouse-") }
     deinit { #expect(throws: Never.self) { try files.removeTree(root) } }
 
     func sleep(for duration: Duration) {}
