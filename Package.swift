@@ -196,7 +196,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectMySQL", uses: "ConnectCapture"),
         module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
         module("IcebergFormat", uses: "Parquet", "SchemaFormats"),
-        module("IcebergCore", uses: "IcebergFormat"),
+        module("IcebergCore", uses: "ConnectAPI", "IcebergFormat"),
         module("IcebergRecords", uses: "ConnectFormats", "ConnectorKit", "IcebergCore"),
         module("IcebergCatalog", uses: "ConnectorKit", "IcebergFormat", "ObjectStore"),
         module("ConnectIceberg", uses: "IcebergCatalog", "IcebergRecords"),

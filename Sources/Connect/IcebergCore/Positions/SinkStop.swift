@@ -1,0 +1,79 @@
+package import ConnectAPI
+package import IcebergFormat
+
+/// A reason why a task must not write to a table until an operator has acted.
+package enum SinkStop: Hashable, Sendable {
+    case rolledBack(TableIdentifier, branch: String)
+    case olderPosition(TableIdentifier)
+    case rowsWithoutPosition(TableIdentifier)
+    case otherConnector(TableIdentifier, connector: String, topic: String)
+    case tableDropped(TableIdentifier)
+    case tableReplaced(TableIdentifier)
+    case topicChanged(TableIdentifier, SinkPartition, nextOffset: Int64, evidence: String)
+    case malformedPosition(TableIdentifier, property: String)
+    case keyChanged(TableIdentifier, from: [Int], to: [Int])
+    case upsertsInVersion1(TableIdentifier)
+    case unorderedTruncate(TableIdentifier, SinkPartition, offset: Int64)
+
+    private static let setOffsets =
+        "Stop the connector, set its offsets to the first records that the table lacks, and resume it. "
+        + "A reset of the offsets reads the topics again, which duplicates the table's rows in append mode."
+
+    package var error: ConnectError { ConnectError(.fatal, message, remedy: remedy) }
+
+    private var message: String {
+        switch self {
+        case .rolledBack(let table, let branch):
+            "The branch \(branch) of the table \(table) was rolled back or replaced, so it lacks rows that the "
+                + "connector has committed."
+        case .olderPosition(let table):
+            "The table \(table) has an older position than it had before, so its metadata was restored or edited."
+        case .rowsWithoutPosition(let table):
+            "The table \(table) has rows but no position, so the sink cannot know which records the table has."
+        case .otherConnector(let table, let connector, let topic):
+            "The connector \(connector) has already written the topic \(topic) to the table \(table). Only one of "
+                + "the two connectors may continue."
+        case .tableDropped(let table):
+            "The table \(table) was dropped or renamed while the task was running."
+        case .tableReplaced(let table):
+            "The table \(table) has another UUID, so it was dropped and created again while the task was running."
+        case .topicChanged(let table, let partition, let nextOffset, let evidence):
+            "The topic \(partition.topic) was recreated, restored or truncated. The table \(table) has the records "
+                + "of \(partition) before offset \(nextOffset), but \(evidence)."
+        case .malformedPosition(let table, let property):
+            "The property \(property) of the table \(table) is not a valid position."
+        case .keyChanged(let table, let old, let new):
+            "Earlier upserts identified the rows of the table \(table) by the fields with the IDs \(old), but the "
+                + "key now has the fields \(new). An update could therefore miss its row."
+        case .upsertsInVersion1(let table):
+            "The table \(table) has format version 1, which does not support upserts."
+        case .unorderedTruncate(let table, let partition, let offset):
+            "The record at offset \(offset) of \(partition) is a truncate event, but several partitions feed the "
+                + "table \(table), so the sink cannot know which rows precede the event."
+        }
+    }
+
+    private var remedy: String {
+        switch self {
+        case .rolledBack:
+            "\(Self.setOffsets) A snapshot's summary has its offsets in \(TablePosition.summaryKey)."
+        case .olderPosition, .rowsWithoutPosition, .otherConnector: Self.setOffsets
+        case .tableDropped, .tableReplaced:
+            "To fill a new table, stop the connector, reset its offsets, and resume it. To continue with a renamed "
+                + "table, change the connector's settings."
+        case .topicChanged:
+            "Stop the connector, reset its offsets, and resume it, to read the topics from their start. In append "
+                + "mode, this duplicates the rows of records that the table already has. To avoid that, set the "
+                + "offsets of the topic's partitions instead."
+        case .malformedPosition: "Remove the property with another engine. \(Self.setOffsets)"
+        case .keyChanged:
+            "Restore the earlier key with iceberg.tables.default-id-columns. To accept the new key, stop the "
+                + "connector, set its offsets to their current values, and resume it."
+        case .upsertsInVersion1:
+            "Upgrade the table to format version 2 with another engine, and restart the task."
+        case .unorderedTruncate(_, let partition, let offset):
+            "Stop the connector, delete the truncated rows with another engine, set the offset of \(partition) to "
+                + "\(offset + 1), and resume the connector."
+        }
+    }
+}

@@ -1,0 +1,48 @@
+internal import IcebergFormat
+internal import TextFormats
+
+/// The key by which upserts identify rows, and the facts that determine the source partition of each key.
+package struct UpsertKey: Hashable, Sendable {
+    package let fieldIDs: [Int]
+    private let types: [String]
+    /// The number of partitions of each source topic.
+    private var partitionCounts: [String: Int]
+
+    package init(_ columns: KeyColumns, partitionCounts: [String: Int]) {
+        (fieldIDs, types) = (columns.fields.map(\.id), columns.fields.map(\.type.description))
+        self.partitionCounts = partitionCounts
+    }
+
+    /// Returns this key with the partition counts of the topics that only `later` has.
+    func extended(by later: UpsertKey) -> UpsertKey {
+        var key = self
+        key.partitionCounts.merge(later.partitionCounts) { first, _ in first }
+        return key
+    }
+
+    /// Returns the first topic in which a key may have moved to another partition since `self`, or nil if none exists.
+    package func firstRepartitionedTopic(in later: UpsertKey) -> String? {
+        later.partitionCounts.filter { topic, count in
+            guard let earlier = partitionCounts[topic] else { return false }
+            return count != earlier || (count > 1 && types != later.types)
+        }.keys.min()
+    }
+
+    var json: JSONValue {
+        [
+            "field-ids": fieldIDs, "types": types,
+            "partition-counts": JSONValue(
+                entries: partitionCounts.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }),
+        ]
+    }
+
+    init?(json: JSONValue) {
+        guard let ids = json["field-ids"]?.array, let names = json["types"]?.array,
+            let counts = json["partition-counts"]?.members
+        else { return nil }
+        fieldIDs = ids.compactMap(\.counter).map { Int($0) }
+        types = names.compactMap(\.string)
+        partitionCounts = [:]
+        for member in counts { partitionCounts[member.name] = member.value.counter.map { Int($0) } }
+    }
+}
