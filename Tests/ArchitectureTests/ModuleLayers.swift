@@ -149,7 +149,7 @@ enum ModuleLayers {
             modules: [
                 "RegistryServer", "RegistryClient", "Diagnostics",
                 "ConnectWorker", "MartletConnect", "ConnectorKit", "ConnectFiles",
-                "IcebergCatalog", "ObjectStore", "TimeFormats",
+                "ConnectIceberg", "IcebergCatalog", "ObjectStore", "TimeFormats",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
                 "ClientSetup", "MartletClient", "MartletStreams", "ChildSupervision",
             ]),

@@ -53,12 +53,14 @@ package struct CatalogSettings: Sendable {
         self.properties = properties
     }
 
+    /// True for the path catalog, in which a table needs no namespace.
+    package var isPathCatalog: Bool { if case .path = kind { true } else { false } }
+
     /// The full names of the given catalog settings that have no effect, in sorted order.
     package var ignoredNames: [String] {
-        let isREST = if case .rest = kind { true } else { false }
-        return properties.values.keys.filter { name in
+        properties.values.keys.filter { name in
             let isForREST = Self.restNames.contains(name) || name.hasPrefix("header.")
-            return !Self.commonNames.contains(name) && !(isREST && isForREST)
+            return !Self.commonNames.contains(name) && (isPathCatalog || !isForREST)
         }.sorted().map { Self.prefix + $0 }
     }
 

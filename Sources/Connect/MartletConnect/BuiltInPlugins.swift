@@ -6,6 +6,7 @@ internal import ConnectElasticsearch
 internal import ConnectFiles
 internal import ConnectFormats
 internal import ConnectHTTP
+internal import ConnectIceberg
 internal import ConnectMirror
 internal import ConnectMySQL
 internal import ConnectPostgres
@@ -19,6 +20,6 @@ public enum BuiltInPlugins {
             CloudEventsPlugins.all, TransformPlugins.all, FilePlugins.all,
             HTTPPlugins.all, MirrorPlugins.all, PostgresPlugins.all, MySQLPlugins.all,
             CaptureTransforms.all, SQLPlugins.all,
-            DatagenPlugins.all, ElasticsearchPlugins.all,
+            DatagenPlugins.all, ElasticsearchPlugins.all, IcebergPlugins.all,
         ].joined())
 }

@@ -61,7 +61,7 @@ class Rows(IcebergTestCase):
         table = self.assert_rows(numbered(range(5)))
         self.assertEqual((table.format_version, column_types(table)), (2, {"id": "long", "note": "string"}))
         self.assert_rows([{"name": "ann"}], other)
-        self.wait(lambda: len(self.status()["tasks"][0].get("tables", [])) == 2, "both tables in the status")
+        self.wait(lambda: len(self.status()["tasks"][0].get("sink_tables", [])) == 2, "both tables in the status")
 
     def test_each_connect_type_becomes_its_iceberg_type_and_keeps_its_extreme_values(self):
         token, largest, day = uuid.UUID(int=2**127 + 1), 10**38 - 1, EPOCH.date()

@@ -99,7 +99,7 @@ class PositionDeletes(Upserts, IcebergTestCase):
 
     def test_a_placeholder_without_a_source_and_a_record_without_a_key_are_dead_letters(self):
         self.start([event("c", 1, "old", "stored")], SCHEMAS, self.dead_letter_settings())
-        without_key = (None, event("c", 3)[1])
+        without_key = (None, None)
         self.write([event("u", 2, "new", PLACEHOLDER), event("d", 1), event("u", 1, "new", PLACEHOLDER), without_key])
         self.write([event("c", 4)])
         self.assert_rows([{"id": 4}])

@@ -111,6 +111,7 @@ final class TableMaintenance {
 
     private func expire(_ table: inout LoadedTable) throws {
         guard cleanup == nil else { return }
+        try table.metadata.checkPositionsBeforeExpiry(named: table.identifier)
         let expiry = try SnapshotExpiry(table: table.metadata, now: environment.now())
         guard expiry.isDue(previous: expiredAt, now: environment.now()),
             try commit(expiry.commit, to: &table)

@@ -30,6 +30,11 @@ extension PartitionSpec {
         _ = try partitionType(in: schema)
     }
 
+    /// Throws if a `partition-by` setting is invalid for every schema.
+    package static func checkSyntax(partitionBy text: String) throws(IcebergError) {
+        for term in terms(of: text) { _ = try parse(term: term) }
+    }
+
     /// Splits the setting at the commas that are outside of parentheses.
     private static func terms(of text: String) -> [String] {
         var isInParentheses = false

@@ -1,0 +1,175 @@
+internal import ConnectAPI
+internal import ConnectorKit
+internal import IcebergCatalog
+internal import IcebergFormat
+
+/// The settings of the Iceberg sink. They have the names and the defaults of Apache's sink, except for the last three.
+enum IcebergSetting {
+    static let createPropertyPrefix = "iceberg.tables.auto-create-props."
+    static let writePropertyPrefix = "iceberg.tables.write-props."
+    /// The prefix of the settings of one table, which is followed by the table's name and one of `TableSetting`.
+    static let tablePrefix = "iceberg.table."
+
+    enum TableSetting: String, CaseIterable {
+        case routeRegex = "route-regex"
+        case idColumns = "id-columns"
+        case partitionBy = "partition-by"
+        case commitBranch = "commit-branch"
+    }
+
+    static let tables = ConfigKey.list(
+        "iceberg.tables", default: [],
+        "The destination tables. Without this setting and without dynamic routing, each topic has its own table."
+    ).map { $0.filter { !$0.isEmpty } }.importance(.high)
+    static let isDynamic = ConfigKey.boolean(
+        "iceberg.tables.dynamic-enabled", default: false,
+        "Whether the value of the route field is the name of a record's table.")
+    static let routeField = ConfigKey.string(
+        "iceberg.tables.route-field", default: "", "The field that selects the tables of a record.")
+    static let createsTables = ConfigKey.boolean(
+        "iceberg.tables.auto-create-enabled",
+        "Whether the sink creates missing tables. The default is true only if each topic has its own table."
+    ).optional()
+    static let evolvesSchemas = ConfigKey.boolean(
+        "iceberg.tables.evolve-schema-enabled",
+        "Whether the sink adds and widens columns. The default is true only if each topic has its own table."
+    ).optional()
+    static let forcesOptional = ConfigKey.boolean(
+        "iceberg.tables.schema-force-optional", default: false,
+        "Whether all new columns are optional, except for the key's columns.")
+    static let isCaseInsensitive = ConfigKey.boolean(
+        "iceberg.tables.schema-case-insensitive", default: false,
+        "Whether fields match columns regardless of case.")
+    static let commitBranch = ConfigKey.string(
+        "iceberg.tables.default-commit-branch", default: SnapshotRef.main,
+        "The branch that receives the commits.")
+    static let idColumns = ConfigKey.string(
+        "iceberg.tables.default-id-columns", default: "",
+        "The comma-separated columns that identify a row.")
+    static let partitionBy = ConfigKey.string(
+        "iceberg.tables.default-partition-by", default: "",
+        "The comma-separated partition fields of a new table, such as day(created),bucket(id,16).")
+    static let isUpsertMode = ConfigKey.boolean(
+        "iceberg.tables.upsert-mode-enabled", default: false,
+        "Whether a record replaces or deletes the row with its key, instead of appending a row.")
+    static let cdcField = ConfigKey.string(
+        "iceberg.tables.cdc-field", default: "",
+        "The field that holds a record's operation: I, U or D. This setting turns on upserts.")
+    static let commitInterval = ConfigKey.milliseconds(
+        "iceberg.control.commit.interval-ms", default: 300_000, maximum: Int(Int32.max),
+        "The time for which a table's rows are collected. If this setting is absent, a table's first commit is earlier."
+    ).importance(.high)
+    static let maintainsTables = ConfigKey.boolean(
+        "iceberg.maintenance.enabled", default: true,
+        "Whether the sink compacts files and expires snapshots in the tables that it has created.")
+    static let bufferBytesMax = ConfigKey.long(
+        "iceberg.buffer.bytes.max", default: 64 << 20, in: 1...Int.max,
+        "The memory of all uncommitted rows at which a task commits early. Each task of a worker has its own buffer."
+    )
+    static let placeholder = ConfigKey.string(
+        "unavailable.value.placeholder", default: ToastPlaceholder.defaultText,
+        "The placeholder value that leaves a column of an existing row unchanged. An empty string disables the check."
+    )
+
+    static let catalogType = ConfigKey.string(
+        "iceberg.catalog.type", default: "",
+        "The catalog: rest, or hadoop for tables in a directory or a bucket."
+    ).importance(.high)
+
+    private static let catalogKeys: [any AnyConfigKey] =
+        [
+            catalogType,
+            ConfigKey.string("iceberg.catalog.uri", default: "", "The URL of a REST catalog."),
+            ConfigKey.string(
+                "iceberg.catalog.warehouse", default: "",
+                "The directory or the s3:// location of the tables, or the name of a REST catalog's warehouse."
+            ),
+        ]
+        + (CatalogSettings.secretNames + ["header.Authorization"]).map {
+            ConfigKey.password(
+                CatalogSettings.prefix + $0, default: "", "The secret catalog property \($0).")
+        }
+
+    static let definition =
+        [
+            tables, isDynamic, routeField, createsTables, evolvesSchemas, forcesOptional,
+            isCaseInsensitive, commitBranch, idColumns, partitionBy, isUpsertMode, cdcField,
+            commitInterval, maintainsTables, bufferBytesMax, placeholder,
+        ] + ConfigDefinition(catalogKeys)
+
+    static let usage = {
+        var usage = SettingUsage(
+            unlisted: [
+                "iceberg.catalog", "iceberg.connect.group-id", createPropertyPrefix,
+                writePropertyPrefix + "write.parquet.compression-codec",
+                writePropertyPrefix + "write.metadata.metrics.",
+            ], rules: rules)
+        usage.derivedNames = { catalogNames(in: $0) + tableNames(in: $0) }
+        return usage
+    }()
+
+    private static let rules: [SettingUsage.Rule] = [
+        .unsupported(
+            "iceberg.control.topic", "iceberg.control.group-id-prefix", "iceberg.control.group-id",
+            "iceberg.control.commit.timeout-ms", "iceberg.control.commit.threads",
+            "iceberg.control.commit.max-consecutive-failures", "iceberg.kafka.",
+            "iceberg.coordinator.",
+            "iceberg.coordinator-executor-keep-alive-timeout-ms",
+            reason:
+                "Each task commits by itself, so the sink has no coordinator and no control topic."),
+        .unsupported(
+            "iceberg.hadoop.", "iceberg.hadoop-conf-dir",
+            reason:
+                "The sink does not use Hadoop. The settings iceberg.catalog.s3.* configure a bucket."
+        ),
+        .requires(routeField.name, if: "\(tables.name) or \(isDynamic.name) is set") {
+            !hasTablePerTopic($0)
+        },
+        .requires(createPropertyPrefix, partitionBy.name, if: "the sink creates tables") {
+            $0[createsTables] ?? hasTablePerTopic($0)
+        },
+        .requires(placeholder.name, if: "the sink applies upserts") { upserts($0) },
+        .requires("tasks.max", if: "the sink appends, because upserts run in one task") {
+            !upserts($0) || $0.properties["tasks.max"] == "1"
+        },
+    ]
+
+    static func upserts(_ config: Config) -> Bool {
+        config[isUpsertMode] || !config[cdcField].isEmpty
+    }
+
+    static func hasTablePerTopic(_ config: Config) -> Bool {
+        config[tables].isEmpty && !config[isDynamic]
+    }
+
+    /// Returns the names of the catalog settings that have an effect.
+    private static func catalogNames(in properties: [String: String]) -> [String] {
+        let names = properties.keys.filter { $0.hasPrefix(CatalogSettings.prefix) }.sorted()
+        // Validation reports the error, and a warning would only repeat it.
+        do {
+            let ignored = try CatalogSettings(properties).ignoredNames
+            return names.filter { !ignored.contains($0) }
+        } catch {
+            return names
+        }
+    }
+
+    /// Returns the names of the settings of single tables that have an effect.
+    private static func tableNames(in properties: [String: String]) -> [String] {
+        let listed = SinkSettings.list(properties[tables.name] ?? "")
+        guard listed.isEmpty else {
+            let settings = TableSetting.allCases.filter {
+                $0 != .routeRegex || properties[routeField.name] != nil
+            }
+            return listed.flatMap { table in
+                settings.map { "\(tablePrefix)\(table).\($0.rawValue)" }
+            }
+        }
+        return properties.keys.sorted().filter { name in
+            name.hasPrefix(tablePrefix)
+                && TableSetting.allCases.contains {
+                    $0 != .routeRegex && name.hasSuffix(".\($0.rawValue)")
+                }
+        }
+    }
+}

@@ -1,0 +1,252 @@
+internal import ConnectAPI
+internal import IcebergCatalog
+internal import IcebergCore
+internal import IcebergFormat
+internal import IcebergRecords
+internal import Model
+
+/// The signal that a load of a table has invalidated the batches. It ends the task's current call.
+struct Rewind: Error {
+    let table: TableIdentifier
+    /// True if an operator has changed the offsets, so that the task must determine its start again.
+    let restarts: Bool
+}
+
+/// One destination table of a task, with its batch and its commit loop.
+///
+/// The methods with untyped errors throw `ConnectError` or `Rewind`.
+final class SinkTable {
+    /// A new schema, which is valid only for the shape from which it was derived.
+    struct Evolution {
+        fileprivate let base: TableShape
+        fileprivate let schema: IcebergSchema
+        fileprivate let lastColumnID: Int
+    }
+
+    /// The number of dotted names of ignored fields that a warning lists.
+    private static let ignoredFieldsMax = 20
+
+    var progress: TableProgress
+    private(set) var batch: TableBatch?
+    private let services: TaskServices
+    private let options: RowOptions
+    private var shape: TableShape
+    private var converter: RowConverter
+    /// The positions of the key's columns in the batch's schema.
+    private var keyPositions: [Int] = []
+    private var ignoredFields: Set<String> = []
+    private var commitDuration: Duration?
+    private var commitFailure: SinkTableStatus.CommitFailure?
+
+    var name: TableIdentifier { progress.name }
+    private var branch: String { progress.position.owner.branch }
+    private var context: any OffsetStoringSinkTaskContext { services.context }
+
+    init(_ table: LoadedTable, services: TaskServices) throws(ConnectError) {
+        let settings = services.settings.settings(of: table.identifier)
+        let owner = PositionOwner(
+            connector: services.context.connectorName, branch: settings.branch)
+        (self.services, options) = (services, settings.rowOptions)
+        progress = try TableProgress(table.metadata, named: table.identifier, owner: owner)
+        shape = TableShape(table.metadata, writeProperties: services.settings.writeProperties)
+        converter = try shape.makeConverter(options: options)
+        if services.settings.upserts, shape.formatVersion == 1 {
+            throw SinkStop.upsertsInVersion1(name).error
+        }
+    }
+
+    func status(partitions: [SinkPartition]) -> SinkTableStatus {
+        var status = SinkTableStatus(name: name.description, partitions: partitions)
+        status.lastCommit = progress.position.anchor.map {
+            .init(time: $0.timestamp.rawValue, snapshotID: $0.snapshotID, duration: commitDuration)
+        }
+        (status.uncommittedRows, status.uncommittedSince) = (
+            batch?.recordCount ?? 0, batch?.startTime
+        )
+        status.commitFailure = commitFailure
+        return status
+    }
+
+    // MARK: Loads
+
+    /// Loads and validates the table.
+    @discardableResult
+    func reload(in session: CatalogSession) throws -> LoadedTable {
+        let table = try session.reload(name)
+        try adopt(table)
+        return table
+    }
+
+    private func adopt(_ table: LoadedTable) throws {
+        let verdict = try progress.validate(table.metadata)
+        let loaded = TableShape(table.metadata, writeProperties: services.settings.writeProperties)
+        if !loaded.convertsRecords(like: shape) {
+            converter = try loaded.makeConverter(options: options)
+        }
+        shape = loaded
+        switch verdict {
+        case .proceed: break
+        case .committed: discardBatch()
+        case .rewind, .restart: throw Rewind(table: name, restarts: verdict == .restart)
+        }
+    }
+
+    func discardBatch() {
+        progress.discardBatch()
+        (batch, commitFailure) = (nil, nil)
+    }
+
+    // MARK: Records
+
+    /// Adds a change to the batch, unless the table needs another schema first.
+    ///
+    /// - Returns: Nil, or the evolution that the table needs.
+    /// - Throws: An error of the kind `data` if the record is bad.
+    func add(_ change: RecordChange, of record: SinkRecord) throws(ConnectError) -> Evolution? {
+        let conversion = try converter.convert(change)
+        let target = if let batch { batch } else { try makeBatch() }
+        switch conversion {
+        case .evolve(let schema, let lastColumnID):
+            return Evolution(base: shape, schema: schema, lastColumnID: lastColumnID)
+        case .append(let row): try target.append(row)
+        case .upsert(let upsert):
+            try useKey(at: upsert.key.columns, in: target)
+            try target.upsert(upsert, of: record, isSuperseded: change.isSuperseded)
+        case .delete(let key):
+            try useKey(at: key.columns, in: target)
+            target.delete(key)
+        case .truncate: target.truncate()
+        }
+        batch = target
+        progress.add(record)
+        if !converter.ignoredFields.isEmpty { warnAboutIgnoredFields() }
+        return nil
+    }
+
+    private func makeBatch() throws(ConnectError) -> TableBatch {
+        let delay = services.settings.commitDelay(isFirstCommit: progress.position.anchor == nil)
+        return try TableBatch(
+            shape: shape, startTime: context.currentTimeMillis, deadline: context.uptime + delay)
+    }
+
+    private func useKey(at positions: [Int], in batch: TableBatch) throws(ConnectError) {
+        let current = batch.keyedChanges?.columns
+        guard current == nil || positions != keyPositions else { return }
+        let ids = positions.map { shape.schema.fields[$0].id }
+        if let earlier = current?.fields.map(\.id) ?? progress.position.key?.fieldIDs,
+            Set(earlier) != Set(ids)
+        {
+            throw SinkStop.keyChanged(name, from: earlier, to: ids).error
+        }
+        try batch.setKey(
+            ConnectError.catching { try KeyColumns(fieldIDs: ids, schema: shape.schema) })
+        keyPositions = positions
+    }
+
+    private func warnAboutIgnoredFields() {
+        let count = ignoredFields.count
+        for field in converter.ignoredFields where ignoredFields.count < Self.ignoredFieldsMax {
+            ignoredFields.insert(field)
+        }
+        guard ignoredFields.count > count else { return }
+        services.setWarning(
+            "fieldsIgnored", about: name,
+            "The table \(name) has no column for these fields, so their values were not stored: "
+                + "\(ignoredFields.sorted().joined(separator: ", ")). Add the columns, or set "
+                + "\(IcebergSetting.evolvesSchemas.name)=true.")
+    }
+
+    // MARK: Commits
+
+    /// Sends a change of the schema once, unless another writer has changed the schema. The table must have no batch.
+    func evolve(by evolution: Evolution) throws {
+        let table = try reload(in: services.session)
+        guard shape.convertsRecords(like: evolution.base) else { return }
+        // Java's catalogs assign the schema's ID, but others take it from the request.
+        var schema = evolution.schema
+        schema.id = (table.metadata.schemas.map(\.id).max() ?? 0) + 1
+        let commit = TableCommit(
+            requirements: [
+                .tableUUID(table.metadata.uuid), .currentSchemaID(shape.schema.id),
+                .lastAssignedFieldID(shape.lastColumnID),
+            ],
+            updates: [
+                .addSchema(schema, lastColumnID: evolution.lastColumnID),
+                .setCurrentSchema(id: TableUpdate.lastAddedSchemaID),
+            ])
+        if let evolved = try services.session.send(commit, to: table) { try adopt(evolved) }
+    }
+
+    /// Commits the sealed batch, and returns the version of the table that has it. After a retriable error, the caller
+    /// must call this method again before the batch's partitions continue.
+    func commit(in session: CatalogSession) throws -> LoadedTable {
+        let start = context.uptime
+        do {
+            let table = try session.retryingConflicts(on: name) { try attemptCommit(in: session) }
+            commitDuration = context.uptime - start
+            return table
+        } catch let error as ConnectError where error.isRetriable {
+            commitFailure = .init(
+                cause: error.description, since: commitFailure?.since ?? context.currentTimeMillis)
+            throw error
+        } catch let error as ConnectError where error.kind == .data {
+            // The error is not about the record that the caller is processing, so it must not make that record bad.
+            throw ConnectError(.fatal, "A row cannot be written to the table \(name). \(error)")
+        }
+    }
+
+    private func attemptCommit(in session: CatalogSession) throws -> LoadedTable? {
+        let table = try reload(in: session)
+        guard let batch else { return table }
+        let producer = SnapshotProducer(
+            files: TableFiles(table, environment: session.environment), branch: branch,
+            mergesManifests: services.settings.maintainsTables && session.owns(table))
+        let changes = try batch.writeChanges(
+            to: producer.files, parent: producer.parent, report: services.report)
+        let position = progress.positionAfterBatch(key: upsertKey(of: batch))
+        let produced = try producer.produce(changes, summary: position.summary)
+        services.setWarning(
+            "manifestsNotMerged", about: name,
+            produced.mergeFailure.map {
+                "The manifests of the table \(name) were not merged. \($0)"
+            })
+        // A restarted task does not read the records before the position, so it would not report them again.
+        try context.flushDeadLetters()
+        guard let committed = try session.send(produced.commit(storing: position), to: table) else {
+            return nil
+        }
+        try adopt(committed)
+        return self.batch == nil ? committed : nil
+    }
+
+    /// Returns the key of the batch's upserts, and warns if the changes of one key may have lost their order.
+    private func upsertKey(of batch: TableBatch) -> UpsertKey? {
+        guard let columns = batch.keyedChanges?.columns else { return nil }
+        let topics = Set(progress.sourcePartitions.map(\.topic))
+        let key = UpsertKey(
+            columns, partitionCounts: services.partitionCounts.filter { topics.contains($0.key) })
+        let warning = progress.position.key?.firstRepartitionedTopic(in: key).map {
+            "The number of partitions of the topic \($0) or the type of its key has changed, so the changes of one "
+                + "key may have reached the table \(name) in the wrong order. Compare the table with its source. To "
+                + "remove this warning, stop the connector, and set its offsets to their current values."
+        }
+        services.setWarning("keysRepartitioned", about: name, warning)
+        return key
+    }
+
+    /// Performs the maintenance that is due after a commit. A failure only causes a warning.
+    func maintain(_ committed: LoadedTable) throws {
+        guard services.settings.maintainsTables else { return }
+        var table = committed
+        let failures = maintenance.run(
+            on: &table, keyFieldIDs: progress.position.key?.fieldIDs ?? [])
+        services.setWarning(
+            "maintenanceFailed", about: name,
+            failures.isEmpty ? nil : failures.map(\.description).joined(separator: " "))
+        try adopt(table)
+    }
+
+    private lazy var maintenance = TableMaintenance(
+        catalog: services.session.catalog, branch: branch, environment: services.session.environment
+    )
+}

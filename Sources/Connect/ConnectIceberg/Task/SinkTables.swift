@@ -1,0 +1,112 @@
+internal import ConnectAPI
+internal import IcebergCatalog
+internal import IcebergCore
+internal import IcebergFormat
+internal import IcebergRecords
+
+/// The tables that a task has loaded. It finds and creates tables, and verifies their positions against the logs.
+final class SinkTables {
+    /// The number of tables at which the task forgets the tables that have no batch.
+    static let countMax = 10_000
+
+    private let services: TaskServices
+    private var tables: [TableIdentifier: SinkTable] = [:]
+    /// The tables that did not exist when the current `put` looked for them.
+    private var missing: Set<TableIdentifier> = []
+
+    init(services: TaskServices) { self.services = services }
+
+    /// The tables in the order of their names.
+    var all: [SinkTable] {
+        tables.map { ($0.key.description, $0.value) }.sorted { $0.0 < $1.0 }.map(\.1)
+    }
+
+    func forgetMissingTables() { missing = [] }
+
+    /// Returns the current state of a table, or nil if the table does not exist and did not exist before.
+    func load(_ name: TableIdentifier) throws -> SinkTable? {
+        if let known = tables[name] {
+            try known.reload(in: services.session)
+            return known
+        }
+        return try services.session.catalog.loadTable(name).map(add)
+    }
+
+    /// Returns the table for a change, and creates it if necessary. Returns nil if a missing table has no row to delete.
+    func table(for route: TableRouter.Route, of record: SinkRecord) throws -> SinkTable? {
+        if let known = tables[route.table] { return known }
+        if !missing.contains(route.table), let loaded = try load(route.table) { return loaded }
+        missing.insert(route.table)
+        guard services.settings.createsTables else {
+            let isNamedByRecord = services.settings.config[IcebergSetting.isDynamic]
+            throw ConnectError(
+                isNamedByRecord ? .data : .failed, "The table \(route.table) does not exist.",
+                remedy: "Create the table, or set \(IcebergSetting.createsTables.name)=true.")
+        }
+        let settings = services.settings.settings(of: route.table)
+        guard
+            let schema = try RowConverter.newTableSchema(
+                for: route.change, options: settings.rowOptions)
+        else { return nil }
+        let table = try create(route.table, schema: schema, partitionBy: settings.partitionBy)
+        if record.offset > 0, try services.settings.fixedTables(ofTopic: record.origin.topic) == nil
+        {
+            services.context.log.warn(
+                "tableStartsWithinTopic",
+                ["table": route.table, "partition": record.origin, "firstOffset": record.offset])
+        }
+        return table
+    }
+
+    /// Verifies the positions of tables in the assigned partitions.
+    ///
+    /// - Parameter logs: The states of the assigned partitions, which were read after the tables were loaded.
+    func verify(_ tables: [SinkTable], against logs: [SinkPartition: SinkPartitionState])
+        throws(ConnectError)
+    {
+        var pending: [SinkPartition: Set<RecordIdentity>] = [:]
+        for (partition, position) in tables.lazy.flatMap(\.progress.position.partitions)
+        where logs[partition] != nil {
+            if let record = position.lastRecord { pending[partition, default: []].insert(record) }
+        }
+        // One lookup takes one record of each partition, and tables usually share their last records.
+        var results: [SinkPartition: [RecordIdentity: RecordLookupResult]] = [:]
+        while case let round = pending.compactMapValues(\.first), !round.isEmpty {
+            let found = try services.context.lookUpRecords(round)
+            for (partition, record) in round {
+                results[partition, default: [:]][record] = found[partition]
+                pending[partition]?.remove(record)
+            }
+        }
+        for table in tables { try table.progress.verify(against: logs) { results[$0]?[$1] } }
+    }
+
+    private func create(_ name: TableIdentifier, schema: IcebergSchema, partitionBy: String)
+        throws(ConnectError)
+        -> SinkTable
+    {
+        var spec = PartitionSpec.unpartitioned
+        // As in Apache's sink, a default for many tables does not stop the task at a table that lacks its columns.
+        do { spec = try PartitionSpec(partitionBy: partitionBy, schema: schema) } catch {
+            services.setWarning(
+                "tableNotPartitioned", about: name,
+                "The table \(name) was created without partitions. \(error) Add partition fields with another engine."
+            )
+        }
+        let catalog = services.session.catalog
+        let properties = services.settings.createProperties
+            .merging(TableOwnership.properties(identity: catalog.identity(of: name))) { _, own in
+                own
+            }
+        let definition = TableDefinition(
+            identifier: name, schema: schema, spec: spec, properties: properties)
+        return try add(catalog.createTable(name, as: definition))
+    }
+
+    private func add(_ loaded: LoadedTable) throws(ConnectError) -> SinkTable {
+        if tables.count >= Self.countMax { tables = tables.filter { $0.value.batch != nil } }
+        let table = try SinkTable(loaded, services: services)
+        tables[loaded.identifier] = table
+        return table
+    }
+}
