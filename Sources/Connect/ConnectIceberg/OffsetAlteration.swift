@@ -75,13 +75,11 @@ struct OffsetAlteration {
             .config,
             "The records or the transforms select this connector's tables, so the sink cannot find the tables whose "
                 + "positions it must change. Without them, the offsets can only move forward.",
-            remedy: Self.namingRemedy)
+            remedy:
+                "To change the offsets in a table, keep the connector stopped, name the tables in iceberg.tables, remove "
+                + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field, send the request, and restore the settings."
+        )
     }
-
-    /// The way to change the positions of tables that the settings do not name.
-    static let namingRemedy =
-        "To change the offsets in a table, keep the connector stopped, name the tables in iceberg.tables, remove "
-        + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field, send the request, and restore the settings."
 
     /// Rejects an offset that a task would ignore, because it starts a missing table as `auto.offset.reset` says.
     private func checkNeedsNoTable(_ target: Target) throws(ConnectError) {

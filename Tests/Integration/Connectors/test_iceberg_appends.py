@@ -245,13 +245,15 @@ class Tables(IcebergTestCase):
         self.assert_rows(numbered([*range(5), 10, 11]))
 
     def test_a_commit_branch_receives_the_rows_and_leaves_the_main_branch_unchanged(self):
-        self.catalog.create(self.topic, NUMBERED)
+        # Unlike Java's catalogs, PyIceberg creates a branch only in a table that has a snapshot.
+        other_engines.append(self.catalog.create(self.topic, NUMBERED), [])
+        main = self.table().current_snapshot()
         self.write(numbered([1]))
         self.sink({"iceberg.tables.default-commit-branch": "audit"})
         self.catch_up()
         self.commit(numbered([2]))
         table = self.table()
-        self.assertIsNone(table.current_snapshot())
+        self.assertEqual(table.current_snapshot(), main)
         rows = table.scan(snapshot_id=table.refs()["audit"].snapshot_id).to_arrow().to_pylist()
         assert_same_rows(table, rows, numbered([1, 2]), "The branch")
 

@@ -41,16 +41,26 @@ struct TableFiles {
     /// Returns the manifests of a snapshot, or none if the snapshot is nil.
     func manifests(of snapshot: Snapshot?) throws -> [ManifestFile] {
         guard let snapshot else { return [] }
-        return try ManifestList.read(read(snapshot.manifestList))
+        let bytes = try read(snapshot.manifestList)
+        do { return try ManifestList.read(bytes) } catch {
+            throw error.naming(snapshot.manifestList)
+        }
     }
 
     func forEachLiveEntry(
         in manifest: ManifestFile, metrics: ManifestReader.MetricsSelection,
         _ body: (ManifestEntry) throws -> Void
     ) throws {
-        var reader = try ManifestReader(
-            read(manifest.path), manifest: manifest, table: metadata, metrics: metrics)
-        while let entry = try reader.next() {
+        let bytes = try read(manifest.path)
+        var reader: ManifestReader
+        do {
+            reader = try ManifestReader(
+                bytes, manifest: manifest, table: metadata, metrics: metrics)
+        } catch { throw error.naming(manifest.path) }
+        func next() throws(IcebergError) -> ManifestEntry? {
+            do { return try reader.next() } catch { throw error.naming(manifest.path) }
+        }
+        while let entry = try next() {
             if entry.isLive { try body(entry) }
         }
     }
@@ -123,6 +133,12 @@ struct TableFiles {
                 file.path, range: Int64(range.lowerBound)..<Int64(range.upperBound)
             ).array
         }
+    }
+}
+
+extension IcebergError {
+    fileprivate func naming(_ location: String) -> IcebergError {
+        IcebergError("The file \(location) cannot be read. \(description)", kind: kind)
     }
 }
 

@@ -17,7 +17,13 @@ package enum SinkStop: Hashable, Sendable {
 
     private static let setOffsets =
         "Stop the connector, set its offsets to the first records that the table lacks, and resume it. "
-        + "A reset of the offsets reads the topics again, which duplicates the table's rows in append mode."
+        + "A reset of the offsets reads the topics again, which duplicates the table's rows in append mode. "
+        + onlyThisTable
+    /// A change of the offsets reaches all tables that the settings name, and no other table.
+    private static let onlyThisTable =
+        "If other tables receive the same topics, or if the records or a transform select the tables, change the "
+        + "settings for that request: name only this table in iceberg.tables, and remove "
+        + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field."
 
     package var error: ConnectError { ConnectError(.fatal, message, remedy: remedy) }
 
@@ -60,7 +66,7 @@ package enum SinkStop: Hashable, Sendable {
         case .olderPosition, .rowsWithoutPosition, .otherConnector: Self.setOffsets
         case .tableDropped, .tableReplaced:
             "To fill a new table, stop the connector, reset its offsets, and resume it. To continue with a renamed "
-                + "table, change the connector's settings."
+                + "table, change the connector's settings. \(Self.onlyThisTable)"
         case .topicChanged:
             "Stop the connector, reset its offsets, and resume it, to read the topics from their start. In append "
                 + "mode, this duplicates the rows of records that the table already has. To avoid that, set the "
@@ -68,7 +74,7 @@ package enum SinkStop: Hashable, Sendable {
         case .malformedPosition: "Remove the property with another engine. \(Self.setOffsets)"
         case .keyChanged:
             "Restore the earlier key with iceberg.tables.default-id-columns. To accept the new key, stop the "
-                + "connector, set its offsets to their current values, and resume it."
+                + "connector, set its offsets to their current values, and resume it. \(Self.onlyThisTable)"
         case .upsertsInVersion1:
             "Upgrade the table to format version 2 with another engine, and restart the task."
         case .unorderedTruncate(_, let partition, let offset):
