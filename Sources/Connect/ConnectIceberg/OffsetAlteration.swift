@@ -76,8 +76,9 @@ struct OffsetAlteration {
             "The records or the transforms select this connector's tables, so the sink cannot find the tables whose "
                 + "positions it must change. Without them, the offsets can only move forward.",
             remedy:
-                "To change the offsets in a table, keep the connector stopped, name the tables in iceberg.tables, remove "
-                + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field, send the request, and restore the settings."
+                "Keep the connector stopped, name the tables in iceberg.tables, and remove "
+                + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field. Then repeat the request, and "
+                + "restore the settings."
         )
     }
 

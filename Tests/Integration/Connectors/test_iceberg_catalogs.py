@@ -93,6 +93,8 @@ class InS3(IcebergS3TestCase):
         self.write(numbered([0]))
         self.sink(NO_MAINTENANCE)
         self.catch_up()
+        # The catalog lists the metadata directory only while the table has no version hint.
+        self.store_proxy.requests.clear()
         late = faults.LateDelivery()
         cases = [(fault, faults.is_commit) for fault in (*faults.TRANSIENT_FAULTS, late)]
         cases += [(faults.lose_response, is_put_of(suffix)) for suffix in (".parquet", ".avro", "version-hint.text")]

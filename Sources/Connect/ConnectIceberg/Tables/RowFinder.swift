@@ -34,7 +34,7 @@ final class RowFinder {
                 .fatal,
                 "The table \(files.table.identifier) has equality deletes, so the sink cannot apply upserts to it.",
                 remedy:
-                    "Stop the writer of the equality deletes, and remove them by rewriting the table with another engine."
+                    "Stop the writer of the equality deletes, and rewrite the table with another engine."
             )
         }
         var matched: [MatchedRows.File] = []

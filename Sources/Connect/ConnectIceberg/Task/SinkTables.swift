@@ -32,7 +32,7 @@ final class SinkTables {
         return try services.session.catalog.loadTable(name).map(add)
     }
 
-    /// Returns the table for a change, and creates it if necessary. Returns nil if a missing table has no row to delete.
+    /// Returns the table for a change, and creates it if necessary. Returns nil for a delete from a missing table.
     func table(for route: TableRouter.Route, of record: SinkRecord) throws -> SinkTable? {
         if let known = tables[route.table] { return known }
         if !missing.contains(route.table), let loaded = try load(route.table) { return loaded }

@@ -13,8 +13,8 @@ package struct CompactionGroup: Hashable, Sendable {
 
 /// The selection of the data files to compact (Java's `BinPackRewriteFilePlanner`).
 ///
-/// The **weight** of a file estimates the work of rewriting it. It is the file's size, but at least `rowWeight` for each
-/// row. The planner keeps only a few numbers of each file. It must receive the delete files before the data files.
+/// The **weight** of a file estimates the work of rewriting it. It is the file's size, but at least `rowWeight` for
+/// each row. The planner keeps only a few numbers of each file. It must receive the delete files before the data files.
 package struct CompactionPlanner: Sendable {
     private struct Candidate {
         let id: UUID

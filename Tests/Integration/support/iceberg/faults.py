@@ -26,6 +26,8 @@ def lose_response(request, forward):
 def apply_and_return(status):
     def fault(request, forward):
         forward(request)
+        if status == 409 and request.command == "PUT":
+            return status, {}, b"<Error><Code>ConditionalRequestConflict</Code></Error>"
         return error_response(status, "The injected fault has hidden the result.")
 
     fault.__name__ = f"apply_and_return_{status}"
@@ -38,8 +40,9 @@ def deliver_twice(request, forward):
 
 
 def ignore_create_only(request, forward):
-    del request.headers["If-None-Match"]
-    return forward(request)
+    # The signature covers the header If-None-Match, so the fault cannot remove it.
+    response = forward(request)
+    return (200, {"ETag": '"0"'}, b"") if response[0] == 412 else response
 
 
 def after(action):
