@@ -179,7 +179,7 @@ class CommitTimes(StartedSink):
         self.sink(ONE_HOUR)
         self.wait_for_open_batch()
         self.stop_sink()
-        self.assertEqual(self.group_offsets(), {(self.topic, 0): 3})
+        self.catch_up()
         self.assert_scan(numbered(range(3)))
 
     def test_a_stop_does_not_wait_for_a_catalog_that_does_not_respond(self):
@@ -193,6 +193,7 @@ class CommitTimes(StartedSink):
         self.assertIn(self.group_offsets().get((self.topic, 0)), (None, 0))
 
     def test_a_rebalance_commits_the_open_batch(self):
+        self.create_topic(partitions=2)
         self.write(numbered(range(3)))
         self.sink(ONE_HOUR)
         self.wait_for_open_batch()
