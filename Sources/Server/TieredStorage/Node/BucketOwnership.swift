@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 internal import Metadata
 internal import Model
 internal import ObjectAccess
@@ -236,9 +237,9 @@ final class BucketOwnership: Sendable {
         let cause =
             "\(store.url) ignores conditional writes (If-None-Match). If another cluster starts to use the same "
             + "prefix at the same time, one cluster can replace the other cluster as the owner."
-        let remedy =
-            "Give each cluster its own prefix, or use a store that supports conditional writes."
-        context.node.log.warn("conditionalWritesIgnored", ["cause": cause, "remedy": remedy])
+        context.node.log.warn(
+            "conditionalWritesIgnored",
+            ["cause": cause, "remedy": Remedy.separatePrefixes.description])
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {

@@ -250,7 +250,7 @@ extension Remedy {
         "only if this cluster is the original, for example after a reboot, confirm that it owns the prefix",
         run: "martlet tiered-storage take-over --config FILE")
 
-    static let separatePrefixes = keepingData("give each cluster a prefix of its own")
+    package static let separatePrefixes = keepingData("give each cluster a prefix of its own")
 
     static let explainRemoteMetadata = keepingData(
         "a short delay after a start is normal; otherwise check the client settings of the broker, such as "
