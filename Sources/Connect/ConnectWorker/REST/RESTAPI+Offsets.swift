@@ -249,8 +249,8 @@ extension RESTAPI {
         let isManaged = try Self.alterConnectorOffsets(offsets, isReset: isReset, services, admin)
         try admin.perform("change the offsets of group \(group), which must have no members") {
             admin in
-            // The result and the error can be ignored, because the next request reports members and repeats any error.
-            do throws(ClientError) { _ = try await Self.waitUntilEmpty(group, admin) } catch {}
+            // The coordinator rejects the next request if the group still has members.
+            _ = try await Self.waitUntilEmpty(group, admin)
             var failures: [ClientError?] = []
             if isReset {
                 failures = await admin.deleteGroups([group]).map(\.failure)
