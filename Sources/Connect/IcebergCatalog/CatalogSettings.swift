@@ -1,17 +1,13 @@
 package import ConnectAPI
-package import IcebergFormat
 
 /// The validated settings `iceberg.catalog.*`, from which a catalog is created. Neither step performs I/O.
 package struct CatalogSettings: Sendable {
-    /// Decides whether the sink owns and maintains a table, given the table's ``Catalog/identity(of:)``.
-    package typealias OwnershipTest = (TableMetadata, _ identity: String) -> Bool
-
     private enum Kind {
         case path(warehouse: String)
         case rest(uri: String)
     }
 
-    package static let prefix = "iceberg.catalog."
+    package static let prefix = CatalogProperties.settingPrefix
     /// The names of the settings whose values are secrets, without the prefix. A `header.*` setting may also be one.
     package static let secretNames = [
         "credential", "token", "s3.secret-access-key", "s3.session-token", "rest.secret-access-key",

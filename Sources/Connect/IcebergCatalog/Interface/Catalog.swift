@@ -52,3 +52,6 @@ extension ConnectError {
         ConnectError(.retriable, "The table \(table) was created, but cannot be found.")
     }
 }
+
+/// Decides whether the sink owns and maintains a table, given the table's ``Catalog/identity(of:)``.
+package typealias OwnershipTest = (TableMetadata, _ identity: String) -> Bool

@@ -20,14 +20,14 @@ final class PathCatalog: Catalog {
 
     private let warehouse: String
     private let context: any PluginContext
-    private let ownsTable: CatalogSettings.OwnershipTest
+    private let ownsTable: OwnershipTest
     private let io: ResolvingFileIO
     private let entropy = LinuxEntropy()
     private var isStoreChecked = false
 
     init(
         warehouse: String, properties: CatalogProperties, context: any PluginContext,
-        ownsTable: @escaping CatalogSettings.OwnershipTest
+        ownsTable: @escaping OwnershipTest
     ) {
         self.warehouse = warehouse
         self.context = context

@@ -5,6 +5,7 @@ internal import Ports
 
 /// The properties of a catalog, by their names without the prefix `iceberg.catalog.`. An empty value counts as absent.
 struct CatalogProperties {
+    static let settingPrefix = "iceberg.catalog."
     private static let defaultRegion = "us-east-1"
     private static let headerPrefix = "header."
 
@@ -60,7 +61,7 @@ struct CatalogProperties {
         let (keyName, secretName) = (prefix + "access-key-id", prefix + "secret-access-key")
         if self[keyName] == nil, self[secretName] == nil { return nil }
         guard let key = self[keyName], let secret = self[secretName] else {
-            throw .invalid(keyName, "set together with \(CatalogSettings.prefix)\(secretName)")
+            throw .invalid(keyName, "set together with \(Self.settingPrefix)\(secretName)")
         }
         return AWSCredentials(
             accessKey: key, secretKey: secret, sessionToken: self[prefix + "session-token"])
@@ -83,6 +84,7 @@ extension ConnectError {
     /// The error for a catalog property. It does not quote the value, which may be a secret.
     static func invalid(_ name: String, _ requirement: String) -> ConnectError {
         ConnectError(
-            .config, "The setting \(CatalogSettings.prefix)\(name) must be \(requirement).")
+            .config, "The setting \(CatalogProperties.settingPrefix)\(name) must be \(requirement)."
+        )
     }
 }
