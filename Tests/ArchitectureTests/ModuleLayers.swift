@@ -241,7 +241,9 @@ enum ModuleLayers {
     /// Additional toolchain modules for specific test targets, which need semaphores, a JSON parser or `Date`.
     static let testSystem: [String: Set<String>] = [
         "Dispatch": ["PlatformTests", "NetworkingTests"],
-        "FoundationEssentials": ["WireMessagesTests", "SerializationTests", "SerdeScenarios"],
+        "FoundationEssentials": [
+            "WireMessagesTests", "SerializationTests", "SerdeScenarios", "ParquetTests",
+        ],
     ]
 
     /// The modules that must not use Swift concurrency, because they run on event loops or perform no I/O.

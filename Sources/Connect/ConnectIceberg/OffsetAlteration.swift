@@ -82,7 +82,7 @@ struct OffsetAlteration {
         )
     }
 
-    /// Rejects an offset that a task would ignore, because it starts a missing table as `auto.offset.reset` says.
+    /// Rejects an offset that a task would ignore, because it starts a missing table as `auto.offset.reset` specifies.
     private func checkNeedsNoTable(_ target: Target) throws(ConnectError) {
         guard case .alter(let offsets) = target.change,
             let partition = offsets.filter({ $0.value != nil }).keys.min(),

@@ -24,7 +24,7 @@ package struct ParquetRow: Sendable {
     package var byteCount: Int { values.count + entries.count * MemoryLayout<Entry>.stride }
 
     /// The memory that the row occupies as an element of an array. Unlike `byteCount`, it includes unused capacity,
-    /// the headers of two allocations, and the room that a growing array of rows reserves.
+    /// the headers of two allocations, and the capacity that a growing array of rows reserves.
     package var memorySize: Int {
         let allocationOverhead = 48
         return 2 * (MemoryLayout<Self>.stride + allocationOverhead) + values.capacity

@@ -103,14 +103,14 @@ package struct CompactionPlanner: Sendable {
             rest = rest.dropFirst(count)
         }
         // The remaining files with many deletes are rewritten anyway, so merging them costs nothing more.
-        var room: Int64 = 0
+        var remainingWeight: Int64 = 0
         for candidate in rest where candidate.hasManyDeletes {
-            if candidate.weight > room {
+            if candidate.weight > remainingWeight {
                 groups.append([])
-                room = weightMax
+                remainingWeight = weightMax
             }
             groups[groups.count - 1].append(candidate)
-            room -= candidate.weight
+            remainingWeight -= candidate.weight
         }
         return groups.map { files in
             let deleteFiles = files.count { $0.deletedWeight > 0 }

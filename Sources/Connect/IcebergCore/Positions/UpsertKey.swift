@@ -1,7 +1,7 @@
 internal import IcebergFormat
 internal import TextFormats
 
-/// The key by which upserts identify rows, and the facts that determine the source partition of each key.
+/// The key by which upserts identify rows, and the properties that determine the source partition of each key.
 package struct UpsertKey: Hashable, Sendable {
     package let fieldIDs: [Int]
     private let types: [String]

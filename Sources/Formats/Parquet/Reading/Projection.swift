@@ -2,7 +2,8 @@
 struct ProjectedColumn: Sendable {
     let index: Int
     let position: SchemaPosition
-    /// The column's type, or nil if only its levels are read. They show where a struct without a projected field is null.
+    /// The column's type, or nil if only its levels are read. The levels show where a struct without a projected
+    /// field is null.
     let type: StoredType?
 }
 

@@ -139,7 +139,8 @@ struct StoredType: Sendable {
 extension ParquetError {
     static func mismatch(_ field: StoredField) -> Self {
         Self(
-            "\(field.position.fieldDescription) has a type in the Parquet file that cannot be read as the requested type."
+            "\(field.position.fieldDescription) has a type in the Parquet file that cannot be read as "
+                + "the requested type."
         )
     }
 }

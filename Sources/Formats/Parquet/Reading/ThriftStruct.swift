@@ -31,7 +31,7 @@ struct ThriftStruct: Sendable {
         return fields[id]?.type == 3 ? Int(try cursor.byte()) : Int(try cursor.zigzag())
     }
 
-    /// Returns a required count, size or offset. Its limit leaves room for sums and products without overflow.
+    /// Returns a required count, size or offset. Its limit keeps sums and products from overflowing.
     func count(_ id: Int) throws(ParquetError) -> Int {
         guard let value = try integer(id), (0..<1 << 44).contains(value) else {
             throw .corrupt("a count is missing or out of range")

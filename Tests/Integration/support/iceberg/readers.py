@@ -93,10 +93,10 @@ class DuckDB(Reader):
         return self.database.execute(f"SELECT count(*) FROM {self.source(table)}").fetchone()[0]
 
 
-class ClickHouse(Reader):
-    """The embedded ClickHouse of the package chdb."""
+class ChDB(Reader):
+    """The embedded database of the package chdb."""
 
-    # ClickHouse reads a null struct, list or map as an empty one.
+    # chDB reads a null struct, list or map as an empty one.
     has_null_containers = False
 
     def __init__(self):

@@ -11,9 +11,9 @@ from pyiceberg.conversions import from_bytes
 from pyiceberg.manifest import DataFileContent
 from pyiceberg.types import ListType, MapType, StructType
 
-from support.iceberg.readers import ClickHouse, DuckDB, PyIceberg, reader
+from support.iceberg.readers import ChDB, DuckDB, PyIceberg, reader
 
-READERS = PyIceberg, DuckDB, ClickHouse
+READERS = PyIceberg, DuckDB, ChDB
 EXAMPLES = 3
 
 

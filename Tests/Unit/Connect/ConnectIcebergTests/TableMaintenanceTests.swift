@@ -58,7 +58,7 @@ struct TableMaintenanceTests {
         )
         var compactions = 0
         for step in 0..<60 {
-            lake.context.sleep(for: .seconds(1))
+            lake.context.currentTimeMillis += 1_000
             var rows: [Int: MaintainedTable.Row] = [:]
             for _ in 0..<random.nextInt(step % 20 == 0 ? 200 : 8) {
                 rows[random.nextInt(150)] = .init(region: Int32(random.nextInt(2)), note: "\(step)")

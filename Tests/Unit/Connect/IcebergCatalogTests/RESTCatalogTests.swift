@@ -58,7 +58,8 @@ struct RESTCatalogTests {
         let result = try JSONValue(
             parsing: """
                 {"config": {"s3.endpoint": "http://s3"}, "storage-credentials": [
-                 {"prefix": "s3://b/t", "config": {"s3.access-key-id": "long", "s3.session-token-expires-at-ms": "61000"}},
+                 {"prefix": "s3://b/t",
+                  "config": {"s3.access-key-id": "long", "s3.session-token-expires-at-ms": "61000"}},
                  {"prefix": "s3://b", "config": {"s3.access-key-id": "short"}}]}
                 """)
         let access = TableAccess(loadResult: result, nowMillis: 1_000)

@@ -1,4 +1,3 @@
-import Foundation
 import Model
 import Parquet
 import Testing
@@ -7,8 +6,7 @@ import TextFormats
 @testable import IcebergFormat
 
 @Suite struct DataFileTests {
-    private static let seeds =
-        0..<(ProcessInfo.processInfo.environment["MARTLET_FUZZ_SEEDS"].flatMap { UInt64($0) } ?? 200)
+    private static let seeds = 0..<FormatFuzzTests.seedCount
     private let dataFile = DataFile(
         path: "s3://b/" + String(repeating: "d", count: 600), recordCount: 1, fileSizeInBytes: 1)
 

@@ -7,7 +7,7 @@ import Testing
 /// Feeds corrupt files to the readers, which must return or throw, and never trap.
 @Suite struct FormatFuzzTests {
     // SAFETY: The string is copied at once, and no test changes the environment.
-    private let seedCount =
+    static let seedCount =
         unsafe getenv("MARTLET_FUZZ_SEEDS").flatMap { unsafe UInt64(String(cString: $0)) } ?? 200
     private let table: SampleTable
     private let files: (manifest: [UInt8], list: [UInt8])
@@ -24,7 +24,7 @@ import Testing
     private func fuzz(_ original: [UInt8], read: ([UInt8]) throws -> Void) throws {
         try read(original)
         var rejected = 0
-        for seed in 0..<seedCount {
+        for seed in 0..<Self.seedCount {
             var state = seed
             func next(below limit: Int) -> Int {
                 state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407

@@ -89,7 +89,7 @@ struct SchemaEvolutionTests {
         expectBadRecord("no field") { try Table().append(json("{}")) }
     }
 
-    @Test func `names that engines cannot tell apart are rejected`() throws {
+    @Test func `names that engines cannot distinguish are rejected`() throws {
         expectBadRecord("schema-case-insensitive") {
             try Table(["a": .long]).append(json(#"{"A":1}"#))
         }
