@@ -1,4 +1,4 @@
-"""Connect workers in the image. The test of docs/examples/postgres-to-s3 pulls PostgreSQL and SeaweedFS."""
+"""Connect workers in the image. The tests of the examples pull PostgreSQL and SeaweedFS."""
 
 import json
 import os
@@ -6,6 +6,7 @@ import os
 from engine import ROOT, ComposeTest
 
 OBJECT = "http://s3:8888/buckets/archive/topics/shop.public.orders/partition=0/shop.public.orders+0+0000000000.json"
+METADATA = "http://s3:8888/buckets/lake/tables/shop.public.orders/metadata"
 
 
 class PostgresToS3(ComposeTest):
@@ -16,6 +17,26 @@ class PostgresToS3(ComposeTest):
             "the first object",
             lambda: '"customer":"bob"' in self.execute("connect", f"curl -s '{OBJECT}'", check=False).stdout,
         )
+        self.assertEqual(self.execute("connect", "martlet connect list").stdout.count("1/1"), 2)
+
+
+class PostgresToIceberg(ComposeTest):
+    def summary(self):
+        """Returns the summary of the table's newest snapshot, or an empty dictionary before the first commit."""
+        script = f"curl -fs {METADATA}/v$(curl -fs {METADATA}/version-hint.text).metadata.json"
+        snapshots = json.loads(self.execute("connect", script, check=False).stdout or "{}").get("snapshots")
+        return max(snapshots, key=lambda snapshot: snapshot["sequence-number"])["summary"] if snapshots else {}
+
+    def row_count(self):
+        summary = self.summary()
+        return int(summary.get("total-records", 0)) - int(summary.get("total-position-deletes", 0))
+
+    def test_the_postgres_to_iceberg_example_applies_a_delete_to_the_table_in_the_bucket(self):
+        self.up(os.path.join(ROOT, "docs", "examples", "postgres-to-iceberg", "compose.yaml"))
+        self.wait_until("exited 0", "setup")
+        self.wait_for("the first rows", lambda: self.row_count() == 2)
+        self.execute("postgres", "psql -U martlet shop -c 'DELETE FROM orders WHERE id = 2'")
+        self.wait_for("the delete", lambda: self.row_count() == 1)
         self.assertEqual(self.execute("connect", "martlet connect list").stdout.count("1/1"), 2)
 
 

@@ -1,0 +1,4 @@
+CREATE SECRET (
+    TYPE s3, KEY_ID 'martlet', SECRET 'example-secret', ENDPOINT '127.0.0.1:8333', URL_STYLE 'path', USE_SSL false
+);
+FROM iceberg_scan('s3://lake/tables/shop.public.orders') ORDER BY id;
