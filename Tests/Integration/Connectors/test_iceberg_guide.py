@@ -1,0 +1,127 @@
+"""Runs the examples of the Iceberg sink's guide, and checks the guide's statements about converters."""
+
+import datetime
+import json
+import os
+import subprocess
+
+from pyiceberg import types
+from pyiceberg.schema import Schema
+
+from support.cluster import BINARY
+from support.connect.connect_generator import struct
+from support.connect.documented_worker import example
+from support.iceberg import other_engines
+from support.iceberg.catalogs import OAuth, PathCatalog
+from support.iceberg.sink_case import (
+    INT64,
+    NUMBERED,
+    PARTITION_BY,
+    SCHEMAS,
+    STRING,
+    IcebergTestCase,
+    column_types,
+    numbered,
+    optional,
+    with_schema,
+)
+from support.pages import blocks
+from support.schemas.serde_scenarios import REGISTRY_URL, RegistryCase
+
+PAGE = "connectors/iceberg.md"
+TIME = datetime.datetime(2026, 3, 1, 9, 30, 0, 123456, datetime.UTC)
+TIME_IN_MILLISECONDS = TIME.replace(microsecond=123000)
+
+
+class Examples(IcebergTestCase):
+    def wait_for_warning(self, text):
+        self.wait(lambda: text in self.worker.warnings(self.topic), text)
+
+    def test_the_first_example_creates_a_table_in_a_directory_without_a_warning(self):
+        settings = example(PAGE, "name=events")
+        warehouse = settings["iceberg.catalog.warehouse"].replace("/tmp/connect", self.directory)
+        self.topic = settings["name"]
+        self.use(PathCatalog(warehouse))
+        self.write(numbered(range(2)))
+        self.create(self.topic, settings | self.catalog_settings)
+        self.assert_rows(numbered(range(2)))
+        self.assertEqual(self.worker.warnings(self.topic), "")
+
+    def test_the_rest_and_partitioning_examples_create_a_partitioned_table(self):
+        self.catalog.authorize = OAuth(lifetime_seconds=3600)
+        self.addCleanup(setattr, self.catalog, "authorize", lambda request: None)
+        local = {
+            "iceberg.catalog.uri": self.proxy.url,
+            "iceberg.catalog.credential": f"{OAuth.CLIENT}:{OAuth.SECRET}",
+            "iceberg.catalog.scope": OAuth.SCOPE,
+        }
+        placed = INT64 | {"name": "org.apache.kafka.connect.data.Timestamp"}
+        self.write(with_schema(struct(id=INT64, placed=placed), [{"id": 1, "placed": 0}]))
+        self.sink(SCHEMAS, example(PAGE, "type=rest"), example(PAGE, PARTITION_BY), local)
+        self.catch_up()
+        self.assertEqual([str(field.transform) for field in self.table().spec().fields], ["day", "bucket[16]"])
+
+    def test_a_table_whose_columns_do_not_fit_the_partitioning_has_no_partitions_and_causes_a_warning(self):
+        self.write(rows := [{"id": 1, "placed": TIME.isoformat()}])
+        self.sink(example(PAGE, PARTITION_BY))
+        self.assertEqual(self.assert_rows(rows).spec().fields, ())
+        self.wait_for_warning("was created without partitions")
+
+    def test_without_evolution_a_field_that_has_no_column_causes_a_warning(self):
+        self.catalog.create(self.topic, NUMBERED)
+        self.write([{"id": 1, "extra": True}])
+        self.sink({"iceberg.tables": f"default.{self.topic}"})
+        self.wait_for_warning("were not stored: extra")
+
+    def test_a_converter_that_replaces_null_with_a_default_causes_a_warning_that_names_the_setting(self):
+        schema = struct(id=INT64, note=optional(STRING) | {"default": "default"})
+        self.write(with_schema(schema, [{"id": 1, "note": None}]))
+        self.sink({"value.converter.schemas.enable": "true"})
+        self.wait_for_warning("To keep NULL, set value.converter.replace.null.with.default=false.")
+
+    def test_the_commands_that_change_the_offsets_take_over_a_table_of_another_writer(self):
+        other_engines.append(self.catalog.create(self.topic, NUMBERED), numbered(range(2)))
+        self.write(numbered(range(3)))
+        self.sink()
+        self.assert_stops("rows but no position")
+        entry = {"partition": {"kafka_topic": self.topic, "kafka_partition": 0}, "offset": {"kafka_offset": 2}}
+        with open(os.path.join(self.directory, "offsets.json"), "w") as file:
+            json.dump({"offsets": [entry]}, file)
+        ((script,),) = blocks("docs/connectors/iceberg.md").values()
+        script = script.replace("events", self.topic)
+        script = script.replace("martlet connect", f"{BINARY} connect --url {self.worker.url}")
+        subprocess.run(["sh", "-ec", script], cwd=self.directory, check=True, timeout=120)
+        self.assert_rows(numbered(range(3)))
+
+
+class Timestamps(RegistryCase, IcebergTestCase):
+    AVRO = {
+        "type": "record",
+        "name": "Times",
+        "fields": [
+            {"name": unit, "type": {"type": "long", "logicalType": f"timestamp-{unit}"}}
+            for unit in ("millis", "micros")
+        ],
+    }
+
+    def start(self, kind, converter, schema, value):
+        schema_id = self.register(f"{self.topic}-value", kind, schema)
+        self.write([self.python_write(kind, self.topic, schema_id, value)])
+        self.sink({"value.converter": converter, "value.converter.schema.registry.url": REGISTRY_URL})
+
+    def test_avro_milliseconds_become_a_timestamp_and_microseconds_become_a_long(self):
+        self.start("avro", "AvroConverter", self.AVRO, {"millis": TIME_IN_MILLISECONDS, "micros": TIME})
+        table = self.assert_rows([{"millis": TIME_IN_MILLISECONDS, "micros": 1_772_357_400_123_456}])
+        self.assertEqual(column_types(table), {"millis": "timestamptz", "micros": "long"})
+
+    def test_an_existing_timestamp_column_rejects_avro_microseconds(self):
+        self.catalog.create(self.topic, Schema(types.NestedField(1, "micros", types.TimestamptzType())))
+        self.start("avro", "AvroConverter", self.AVRO, {"millis": TIME_IN_MILLISECONDS, "micros": TIME})
+        self.assert_stops("micros")
+
+    def test_a_protobuf_timestamp_keeps_only_its_milliseconds(self):
+        schema = """syntax = "proto3"; import "google/protobuf/timestamp.proto";
+            message Times { google.protobuf.Timestamp placed = 1; }"""
+        self.start("protobuf", "ProtobufConverter", schema, {"placed": "2026-03-01T09:30:00.123456Z"})
+        table = self.assert_rows([{"placed": TIME_IN_MILLISECONDS}])
+        self.assertEqual(column_types(table), {"placed": "timestamptz"})
