@@ -26,6 +26,7 @@ final class IcebergSinkTask: SinkTask {
     private var reader: ChangeReader
     private var router: TableRouter
     private var consumer = ConsumerProgress()
+    private var searches = DeleteEventSearches()
     private var assignment: Set<SinkPartition> = []
     /// The assigned partitions whose start is not determined yet. The task takes no records while one exists.
     private var unstarted: Set<SinkPartition> = []
@@ -70,7 +71,9 @@ final class IcebergSinkTask: SinkTask {
             // `start` seeks in every partition, so the records arrive again if the tables need them.
             guard unstarted.isEmpty else { return try start() }
             try commit(batched.filter(\.progress.isSealed))
-            for record in records { try process(record) }
+            for record in records {
+                guard try process(record) else { return rewind() }
+            }
             let now = context.uptime
             try commit(batched.filter { $0.batch?.deadline ?? now <= now })
             consumer.endPut()
@@ -80,7 +83,9 @@ final class IcebergSinkTask: SinkTask {
     func preCommit(_ current: [SinkPartition: Int64]) -> [SinkPartition: Int64] {
         if context.interruption.isRequested { commitWithinTimeLimit() }
         return consumer.groupOffsets(
-            consumed: current.filter { !unstarted.contains($0.key) },
+            consumed: current.filter {
+                !unstarted.contains($0.key) && !searches.isBeforeTombstone($0.value, in: $0.key)
+            },
             tables: batched.map(\.progress))
     }
 
@@ -114,6 +119,7 @@ final class IcebergSinkTask: SinkTask {
         try tables.verify(tables.all.filter { loaded.keys.contains($0.name) }, against: logs)
         var starts: [SinkPartition: Int64] = [:]
         for (partition, log) in logs where unstarted.contains(partition) {
+            searches.remove(partition)
             let offsets = fixed[partition.topic]?.map {
                 loaded[$0]??.progress.position.partitions[partition]?.nextOffset
             }
@@ -139,7 +145,8 @@ final class IcebergSinkTask: SinkTask {
 
     /// Discards all batches, and moves the consumer back to the offsets that all tables have committed.
     private func rewind(starts: [SinkPartition: Int64] = [:]) {
-        context.seek(to: consumer.rewind(before: batched.map(\.progress), starts: starts))
+        let offsets = consumer.rewind(before: batched.map(\.progress), starts: starts)
+        context.seek(to: searches.extending(offsets))
         for table in batched { table.discardBatch() }
         (batched, bufferedBytes, nextStatusTime) = ([], 0, .zero)
     }
@@ -157,15 +164,21 @@ final class IcebergSinkTask: SinkTask {
 
     // MARK: Records
 
-    private func process(_ record: SinkRecord) throws {
+    /// Returns false if the task must rewind to search for the delete event of a tombstone.
+    private func process(_ record: SinkRecord) throws -> Bool {
+        if searches.covers(record) {
+            if consumer.lastProcessed(in: record.origin) == nil { reader.recall(record) }
+            return true
+        }
         switch consumer.arrival(of: record) {
-        case .processed: return
+        case .processed: return true
         case .new: break
         case .discontinuity:
             // The batches may have the only copy of the earlier log's last records.
             try commit(batched)
             for table in tables.all { table.progress.forgetVerification() }
             consumer.restart(at: record)
+            searches.remove(record.origin)
         }
         // A record that is bad for one table still reaches the others, and is reported once.
         var failure: ConnectError?
@@ -180,11 +193,24 @@ final class IcebergSinkTask: SinkTask {
                 try noting { try write(route, of: record) }
             }
         }
-        if let failure { try services.report(record, failure) }
+        if let failure {
+            if try beginsSearch(before: record) { return false }
+            try services.report(record, failure)
+        }
         consumer.didProcess(record)
         if bufferedBytes >= bufferBytesMax || batched.count >= Self.batchesMax {
             try commit(batched)
         }
+        return true
+    }
+
+    /// Begins a search if a bad record is a tombstone whose predecessor the task has not read.
+    private func beginsSearch(before record: SinkRecord) throws(ConnectError) -> Bool {
+        guard record.record.value.value.isNull, consumer.lastProcessed(in: record.origin) == nil,
+            !searches.hasSearched(record.origin), let log = try assignedLogs()[record.origin]
+        else { return false }
+        searches.begin(before: record, logStart: log.offsets.lowerBound)
+        return true
     }
 
     private func write(_ route: TableRouter.Route, of record: SinkRecord) throws {

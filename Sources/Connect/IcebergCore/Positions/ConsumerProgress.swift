@@ -89,7 +89,8 @@ package struct ConsumerProgress: Sendable {
         for partition in partitions { cursors[partition] = nil }
     }
 
-    func lastProcessed(in partition: SinkPartition) -> PartitionPosition? {
+    /// Returns the last record that the task has processed since its start or its latest rewind.
+    package func lastProcessed(in partition: SinkPartition) -> PartitionPosition? {
         cursors[partition]?.lastProcessed
     }
 

@@ -57,6 +57,12 @@ package struct ChangeReader {
         return change
     }
 
+    /// Notes a record that an earlier task has processed, because the next record may be its tombstone.
+    package mutating func recall(_ record: SinkRecord) {
+        // The earlier task has reported a bad record.
+        do { _ = try change(for: record) } catch { deleteEvents[record.origin] = nil }
+    }
+
     private func action(ofRow row: Value) throws(ConnectError) -> RecordChange.Action {
         guard let cdcField, let operation = row.field(at: cdcField.names) else {
             let marker = row[field: "__deleted"]

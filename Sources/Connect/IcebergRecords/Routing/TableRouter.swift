@@ -88,9 +88,12 @@ package struct TableRouter {
             throw ConnectError(
                 .data,
                 "The record deletes rows, but has no value in the route field '\(routeField.text)'.",
-                remedy:
-                    "Route by a field of the record's key or by source.table, or set REPLICA IDENTITY FULL on the "
-                    + "source table.")
+                remedy: change.action == .delete && change.row.value.isNull
+                    && change.envelope.isNull
+                    ? "Route by a field of the record's key, or skip tombstones with the predicate "
+                        + "RecordIsTombstone if delete events precede them."
+                    : "Route by a field of the record's key or by source.table, or set REPLICA IDENTITY FULL on the "
+                        + "source table.")
         }
         let current = try tables(for: value)
         let routes = current.map { Route(table: $0, change: change) }
