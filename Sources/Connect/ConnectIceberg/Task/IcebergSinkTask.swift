@@ -27,6 +27,7 @@ final class IcebergSinkTask: SinkTask {
     private var router: TableRouter
     private var consumer = ConsumerProgress()
     private var searches = DeleteEventSearches()
+    private var gapWarning = GapWarning()
     private var assignment: Set<SinkPartition> = []
     /// The assigned partitions whose start is not determined yet. The task takes no records while one exists.
     private var unstarted: Set<SinkPartition> = []
@@ -120,6 +121,7 @@ final class IcebergSinkTask: SinkTask {
         var starts: [SinkPartition: Int64] = [:]
         for (partition, log) in logs where unstarted.contains(partition) {
             searches.remove(partition)
+            if fixed[partition.topic] == nil { gapWarning.startAtGroupOffset(partition, log: log) }
             let offsets = fixed[partition.topic]?.map {
                 loaded[$0]??.progress.position.partitions[partition]?.nextOffset
             }
@@ -214,9 +216,13 @@ final class IcebergSinkTask: SinkTask {
     }
 
     private func write(_ route: TableRouter.Route, of record: SinkRecord) throws {
-        guard let table = try tables.table(for: route, of: record) else { return }
+        guard let table = try tables.table(for: route) else { return }
         if table.progress.needsVerification(for: record) { try verify(table, for: record) }
         guard try table.progress.lacks(record) else { return }
+        if !table.isCheckedForGap {
+            gapWarning.check(table, topic: record.origin.topic, services: services)
+            table.isCheckedForGap = true
+        }
         if route.change.action == .truncate { try checkHasOneSource(table, record) }
         guard let evolution = try add(route.change, of: record, to: table) else { return }
         var pending = evolution

@@ -27,6 +27,8 @@ final class SinkTable {
     private static let ignoredFieldsMax = 20
 
     var progress: TableProgress
+    /// True once the `GapWarning` has considered the table.
+    var isCheckedForGap = false
     private(set) var batch: TableBatch?
     private let services: TaskServices
     private let options: RowOptions

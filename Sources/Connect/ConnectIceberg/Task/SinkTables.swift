@@ -33,7 +33,7 @@ final class SinkTables {
     }
 
     /// Returns the table for a change, and creates it if necessary. Returns nil for a delete from a missing table.
-    func table(for route: TableRouter.Route, of record: SinkRecord) throws -> SinkTable? {
+    func table(for route: TableRouter.Route) throws -> SinkTable? {
         if let known = tables[route.table] { return known }
         if !missing.contains(route.table), let loaded = try load(route.table) { return loaded }
         missing.insert(route.table)
@@ -48,14 +48,7 @@ final class SinkTables {
             let schema = try RowConverter.newTableSchema(
                 for: route.change, options: settings.rowOptions)
         else { return nil }
-        let table = try create(route.table, schema: schema, partitionBy: settings.partitionBy)
-        if record.offset > 0, try services.settings.fixedTables(ofTopic: record.origin.topic) == nil
-        {
-            services.context.log.warn(
-                "tableStartsWithinTopic",
-                ["table": route.table, "partition": record.origin, "firstOffset": record.offset])
-        }
-        return table
+        return try create(route.table, schema: schema, partitionBy: settings.partitionBy)
     }
 
     /// Verifies the positions of tables in the assigned partitions.
