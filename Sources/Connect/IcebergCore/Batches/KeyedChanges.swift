@@ -97,7 +97,10 @@ package struct KeyedChanges: Sendable {
         case .complete(let values):
             _ = try rows.encode(values)
             size = values.memorySize
-        case .incomplete: size += size * Self.recordSizeFactor
+        case .incomplete(let incomplete, _):
+            // During the commit, a bad record could no longer leave the replaced row in the table.
+            _ = try rows.partition(of: incomplete.values)
+            size += size * Self.recordSizeFactor
         case .deleted: break
         }
         if row.sourceKey != key { set(.deleted, for: row.sourceKey, size: 0) }

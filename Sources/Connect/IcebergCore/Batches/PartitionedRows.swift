@@ -41,12 +41,14 @@ package struct PartitionedRows: Sendable {
     package mutating func removeLastGroup() { indices[groups.removeLast().partition] = nil }
 
     func encode(_ values: [ParquetValue]) throws(ConnectError) -> (PartitionTuple, ParquetRow) {
-        do {
-            return (
-                try partitioner.partition(of: values),
-                try ParquetRow(values, schema: layout.parquetSchema)
-            )
-        } catch {
+        let partition = try partition(of: values)
+        do { return (partition, try ParquetRow(values, schema: layout.parquetSchema)) } catch {
+            throw ConnectError(.data, "\(error)")
+        }
+    }
+
+    func partition(of values: [ParquetValue]) throws(ConnectError) -> PartitionTuple {
+        do { return try partitioner.partition(of: values) } catch {
             throw ConnectError(.data, "\(error)")
         }
     }
