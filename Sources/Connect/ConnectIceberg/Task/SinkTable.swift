@@ -4,6 +4,7 @@ internal import IcebergCore
 internal import IcebergFormat
 internal import IcebergRecords
 internal import Model
+internal import TextFormats
 
 /// The signal that a load of a table has invalidated the batches. It ends the task's current call.
 struct Rewind: Error {
@@ -25,6 +26,9 @@ final class SinkTable {
 
     /// The number of dotted names of ignored fields that a warning lists.
     private static let ignoredFieldsMax = 20
+    /// The size of a table's schemas above which the sink adds no schema. The metadata keeps every earlier schema, and
+    /// must stay small enough to be read.
+    private static let schemasBytesMax = TableMetadata.fileBytesMax / 8
 
     var progress: TableProgress
     /// True once the `GapWarning` has considered the table.
@@ -161,12 +165,24 @@ final class SinkTable {
     // MARK: Commits
 
     /// Sends a change of the schema once, unless another writer has changed the schema. The table must have no batch.
+    ///
+    /// - Throws: An error of the kind `data` if the table has no room for the schema.
     func evolve(by evolution: Evolution) throws {
         let table = try reload(in: services.session)
         guard shape.convertsRecords(like: evolution.base) else { return }
         // Java's catalogs assign the schema's ID, but others take it from the request.
         var schema = evolution.schema
         schema.id = (table.metadata.schemas.map(\.id).max() ?? 0) + 1
+        let size = (table.metadata.schemas + [schema]).reduce(0) { $0 + $1.json.text().utf8.count }
+        guard size <= Self.schemasBytesMax else {
+            throw ConnectError(
+                .data,
+                "The record needs a new schema, but the schemas of the table \(name) would then exceed "
+                    + "\(Self.schemasBytesMax) bytes.",
+                remedy:
+                    "Store objects with many different names as maps, for example with JsonToMapTransform. To make "
+                    + "room, remove unused schemas with another engine.")
+        }
         let commit = TableCommit(
             requirements: [
                 .tableUUID(table.metadata.uuid), .currentSchemaID(shape.schema.id),
