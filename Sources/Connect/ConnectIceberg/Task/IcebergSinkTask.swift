@@ -77,6 +77,7 @@ final class IcebergSinkTask: SinkTask {
             }
             let now = context.uptime
             try commit(batched.filter { $0.batch?.deadline ?? now <= now })
+            if context.uptime < putDeadline { try tables.maintainIdleTable() }
             consumer.endPut()
         }
     }

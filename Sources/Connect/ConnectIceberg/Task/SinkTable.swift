@@ -29,8 +29,14 @@ final class SinkTable {
     /// The size of a table's schemas above which the sink adds no schema. The metadata keeps every earlier schema, and
     /// must stay small enough to be read.
     private static let schemasBytesMax = TableMetadata.fileBytesMax / 8
+    /// The time between the loads of a table without a batch. It doubles while the table does not change.
+    private static let idleDelays = Duration.seconds(15)...Duration.seconds(600)
 
     var progress: TableProgress
+    /// The uptime at which `maintainWhileIdle` is due, or nil after a permanent error.
+    private(set) var idleDeadline: Duration?
+    private var idleDelay = SinkTable.idleDelays.lowerBound
+    private var lastUpdated: Timestamp
     /// True once the `GapWarning` has considered the table.
     var isCheckedForGap = false
     private(set) var batch: TableBatch?
@@ -56,6 +62,8 @@ final class SinkTable {
         progress = try TableProgress(table.metadata, named: table.identifier, owner: owner)
         shape = TableShape(table.metadata, writeProperties: services.settings.writeProperties)
         converter = try shape.makeConverter(options: options)
+        lastUpdated = table.metadata.lastUpdated
+        idleDeadline = services.context.uptime + Self.idleDelays.lowerBound
         if services.settings.upserts, shape.formatVersion == 1 {
             throw SinkStop.upsertsInVersion1(name).error
         }
@@ -90,6 +98,9 @@ final class SinkTable {
             converter = try loaded.makeConverter(options: options)
         }
         shape = loaded
+        if table.metadata.lastUpdated != lastUpdated { idleDelay = Self.idleDelays.lowerBound }
+        (lastUpdated, idleDeadline) = (table.metadata.lastUpdated, context.uptime + idleDelay)
+        services.setWarning("idleTableUnusable", about: name, nil)
         switch verdict {
         case .proceed: break
         case .committed: discardBatch()
@@ -252,7 +263,7 @@ final class SinkTable {
         return key
     }
 
-    /// Performs the maintenance that is due after a commit. A failure only causes a warning.
+    /// Performs the maintenance that is due after a commit or a load. A failure only causes a warning.
     func maintain(_ committed: LoadedTable) throws {
         guard services.settings.maintainsTables else { return }
         var table = committed
@@ -262,6 +273,20 @@ final class SinkTable {
             "maintenanceFailed", about: name,
             failures.isEmpty ? nil : failures.map(\.description).joined(separator: " "))
         try adopt(table)
+    }
+
+    /// Loads a table without a batch, which repairs a stale version hint, and continues the table's maintenance.
+    ///
+    /// A failure only causes a warning, because an operator may drop a table that receives no more records.
+    func maintainWhileIdle() throws {
+        idleDelay = min(idleDelay * 2, Self.idleDelays.upperBound)
+        do { try maintain(reload(in: services.session)) } catch let error as ConnectError
+            where error.kind != .interrupted
+        {
+            idleDeadline = error.isRetriable ? context.uptime + idleDelay : nil
+            services.setWarning(
+                "idleTableUnusable", about: name, "The idle table \(name) cannot be used. \(error)")
+        }
     }
 
     private lazy var maintenance = TableMaintenance(

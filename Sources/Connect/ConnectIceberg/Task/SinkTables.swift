@@ -8,11 +8,14 @@ internal import IcebergRecords
 final class SinkTables {
     /// The number of tables at which the task forgets the tables that have no batch.
     static let countMax = 10_000
+    /// The pause after the maintenance of an idle table, in which the task only processes records.
+    private static let idleMaintenancePause = Duration.seconds(1)
 
     private let services: TaskServices
     private var tables: [TableIdentifier: SinkTable] = [:]
     /// The tables that did not exist when the current `put` looked for them.
     private var missing: Set<TableIdentifier> = []
+    private var nextIdleMaintenance = Duration.zero
 
     init(services: TaskServices) { self.services = services }
 
@@ -49,6 +52,17 @@ final class SinkTables {
                 for: route.change, options: settings.rowOptions)
         else { return nil }
         return try create(route.table, schema: schema, partitionBy: settings.partitionBy)
+    }
+
+    /// Maintains the table without a batch that has waited longest, if one is due.
+    func maintainIdleTable() throws {
+        let now = services.context.uptime
+        guard now >= nextIdleMaintenance else { return }
+        defer { nextIdleMaintenance = services.context.uptime + Self.idleMaintenancePause }
+        let due = tables.values.filter {
+            $0.batch == nil && $0.idleDeadline.map { $0 <= now } == true
+        }
+        try due.min { $0.idleDeadline ?? now < $1.idleDeadline ?? now }?.maintainWhileIdle()
     }
 
     /// Verifies the positions of tables in the assigned partitions.
