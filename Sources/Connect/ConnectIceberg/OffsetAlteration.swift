@@ -77,8 +77,8 @@ struct OffsetAlteration {
                 + "positions it must change. Without them, the offsets can only move forward.",
             remedy:
                 "Keep the connector stopped, name the tables in iceberg.tables, and remove "
-                + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field. Then repeat the request, and "
-                + "restore the settings."
+                + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field. If each table has its topic's "
+                + "name, remove the transforms instead. Then repeat the request, and restore the settings."
         )
     }
 

@@ -23,7 +23,8 @@ package enum SinkStop: Hashable, Sendable {
     private static let onlyThisTable =
         "If other tables receive the same topics, or if the records or a transform select the tables, change the "
         + "settings for that request: name only this table in iceberg.tables, and remove "
-        + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field."
+        + "iceberg.tables.dynamic-enabled and iceberg.tables.route-field. If the table has its topic's name, remove "
+        + "the transforms instead."
 
     package var error: ConnectError { ConnectError(.fatal, message, remedy: remedy) }
 
