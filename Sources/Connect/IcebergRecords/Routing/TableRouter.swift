@@ -25,6 +25,8 @@ package struct TableRouter {
     private static let cachedNamesMax = 10_000
     /// The longest name of a directory, in bytes.
     private static let nameLengthMax = 255
+    /// The longest name with all its levels, in bytes. It is a part of each file's key, for which S3 allows 1,024.
+    private static let fullNameLengthMax = 512
 
     private let routing: Routing
     private let defaultNamespace: [String]
@@ -156,11 +158,15 @@ package struct TableRouter {
     }
 
     private func table(levels: [String]) throws(ConnectError) -> TableIdentifier {
-        guard let last = levels.last, levels.allSatisfy(Self.isSafe) else {
+        guard let last = levels.last, levels.allSatisfy(Self.isSafe),
+            levels.joined(separator: ".").utf8.count <= Self.fullNameLengthMax
+        else {
             let name = String(levels.joined(separator: ".").unicodeScalars.prefix(100))
             throw ConnectError(
                 .data, "\(name.debugDescription) is not a valid name of a table.",
-                remedy: "Use 1 to 255 letters, digits and the characters _ - $ between the dots.")
+                remedy:
+                    "Use 1 to 255 letters, digits and the characters _ - $ between the dots, and at most "
+                    + "\(Self.fullNameLengthMax) bytes in all.")
         }
         return TableIdentifier(
             namespace: levels.count == 1 ? defaultNamespace : levels.dropLast(), name: last)
