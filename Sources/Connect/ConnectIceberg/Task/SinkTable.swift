@@ -62,6 +62,7 @@ final class SinkTable {
         progress = try TableProgress(table.metadata, named: table.identifier, owner: owner)
         shape = TableShape(table.metadata, writeProperties: services.settings.writeProperties)
         converter = try shape.makeConverter(options: options)
+        converter.hasUnrelatedKeys = progress.position.key?.hasUnrelatedKeys ?? false
         lastUpdated = table.metadata.lastUpdated
         idleDeadline = services.context.uptime + Self.idleDelays.lowerBound
         if services.settings.upserts, shape.formatVersion == 1 {
@@ -95,7 +96,9 @@ final class SinkTable {
         let verdict = try progress.validate(table.metadata)
         let loaded = TableShape(table.metadata, writeProperties: services.settings.writeProperties)
         if !loaded.convertsRecords(like: shape) {
+            let hasUnrelatedKeys = converter.hasUnrelatedKeys
             converter = try loaded.makeConverter(options: options)
+            converter.hasUnrelatedKeys = hasUnrelatedKeys
         }
         shape = loaded
         if table.metadata.lastUpdated != lastUpdated { idleDelay = Self.idleDelays.lowerBound }
@@ -252,8 +255,9 @@ final class SinkTable {
     private func upsertKey(of batch: TableBatch) -> UpsertKey? {
         guard let columns = batch.keyedChanges?.columns else { return nil }
         let topics = Set(progress.sourcePartitions.map(\.topic))
-        let key = UpsertKey(
+        var key = UpsertKey(
             columns, partitionCounts: services.partitionCounts.filter { topics.contains($0.key) })
+        key.hasUnrelatedKeys = converter.hasUnrelatedKeys
         let warning = progress.position.key?.firstRepartitionedTopic(in: key).map {
             "The number of partitions of the topic \($0) or the type of its key has changed, so the changes of one "
                 + "key may have reached the table \(name) in the wrong order. Compare the table with its source. To "

@@ -7,6 +7,8 @@ package struct UpsertKey: Hashable, Sendable {
     private let types: [String]
     /// The number of partitions of each source topic.
     private var partitionCounts: [String: Int]
+    /// True if the keys of the Kafka records are known not to be values of the key's column.
+    package var hasUnrelatedKeys = false
 
     package init(_ columns: KeyColumns, partitionCounts: [String: Int]) {
         (fieldIDs, types) = (columns.fields.map(\.id), columns.fields.map(\.type.description))
@@ -17,6 +19,7 @@ package struct UpsertKey: Hashable, Sendable {
     func extended(by later: UpsertKey) -> UpsertKey {
         var key = self
         key.partitionCounts.merge(later.partitionCounts) { first, _ in first }
+        key.hasUnrelatedKeys = hasUnrelatedKeys || later.hasUnrelatedKeys
         return key
     }
 
@@ -30,7 +33,7 @@ package struct UpsertKey: Hashable, Sendable {
 
     var json: JSONValue {
         [
-            "field-ids": fieldIDs, "types": types,
+            "field-ids": fieldIDs, "types": types, "unrelated-keys": hasUnrelatedKeys,
             "partition-counts": JSONValue(
                 entries: partitionCounts.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }),
         ]
@@ -42,6 +45,7 @@ package struct UpsertKey: Hashable, Sendable {
         else { return nil }
         fieldIDs = ids.compactMap(\.counter).map { Int($0) }
         types = names.compactMap(\.string)
+        hasUnrelatedKeys = json["unrelated-keys"] == .bool(true)
         partitionCounts = [:]
         for member in counts { partitionCounts[member.name] = member.value.counter.map { Int($0) } }
     }

@@ -24,7 +24,7 @@ struct KeyReader {
     /// The names of the key columns, or an empty array if each record's key names them.
     private let names: [String]
     /// True once a record's primitive key has differed from its row's key column. Such a key cannot delete a row.
-    private var hasUnrelatedKeys = false
+    var hasUnrelatedKeys = false
 
     init(root: Column, schema: IcebergSchema, idColumns: [String]) {
         self.root = root
@@ -130,7 +130,10 @@ struct KeyReader {
                 .data,
                 "The record's value lacks the key column '\(column.path)', and the keys of the topic are not "
                     + "values of that column.",
-                remedy: "Check key.converter and iceberg.tables.default-id-columns.")
+                remedy:
+                    "Check key.converter and iceberg.tables.default-id-columns. If the remaining keys are values of "
+                    + "that column, stop the connector, and set its offsets to their current values."
+            )
         }
         return keyValue
     }

@@ -47,6 +47,12 @@ package final class RowConverter {
 
     /// The dotted names of the fields of the latest change that have a value but no column.
     package private(set) var ignoredFields: [String] = []
+    /// True once a record's primitive key has differed from its row's key column. Set it in each new converter of the
+    /// table, because a tombstone would otherwise delete an unrelated row.
+    package var hasUnrelatedKeys: Bool {
+        get { keys.hasUnrelatedKeys }
+        set { keys.hasUnrelatedKeys = newValue }
+    }
 
     private let schema: IcebergSchema
     private let lastColumnID: Int
