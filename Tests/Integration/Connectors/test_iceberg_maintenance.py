@@ -91,6 +91,25 @@ class OwnMaintenance(MaintenanceTestCase):
         assert_same_rows(table, tagged, numbered([0]), "The tagged snapshot")
         self.assertTrue(os.path.exists(local_path(foreign.manifest_list)))
 
+    def test_a_maximum_age_that_is_set_later_expires_the_snapshots_and_deletes_exactly_the_unreached_files(self):
+        self.sink(UPSERTS)
+        self.commit(keyed(numbered(range(2 * COMMITS))))
+        for number in range(FEW_COMMITS):
+            self.commit(keyed(numbered([number], "new")))
+        self.stop_sink()
+        before = self.table()
+        self.assertGreater(len(before.snapshots()), FEW_COMMITS)
+        before.transaction().set_properties({"history.expire.max-snapshot-age-ms": "0"}).commit_transaction()
+        self.resume_sink()
+        self.commit(tombstones(range(FEW_COMMITS, 2 * COMMITS)))
+        table = self.assert_final_rows(numbered(range(FEW_COMMITS), "new"))
+        self.assertEqual(len(table.snapshots()), 1)
+        head, directory = table.current_snapshot(), pathlib.Path(local_path(table.location()))
+        reached = [head.manifest_list, *(manifest.manifest_path for manifest in head.manifests(table.io))]
+        reached += [file.file_path for file in live_files(table)]
+        stored = [str(path) for path in directory.rglob("*") if path.suffix in (".avro", ".parquet")]
+        self.assertCountEqual(stored, map(local_path, reached))
+
     def assert_deletes_no_file(self):
         """Commits several times, and checks that every file of the first snapshot still exists."""
         self.append_in_commits([0])
@@ -148,6 +167,28 @@ class BesidePyIceberg(MaintenanceTestCase):
         self.table().delete("id = 1")
         self.write(numbered([3]))
         self.assert_rows(numbered([0, 2, 3]))
+
+    def test_upserts_stop_without_a_commit_if_another_engine_has_written_equality_deletes(self):
+        self.write(keyed(numbered(range(3))))
+        self.sink(UPSERTS)
+        self.catch_up()
+        other_engines.delete_by_equality(self.table(), {"id": 1})
+        head = self.table().current_snapshot()
+        self.write(keyed(numbered([2], "new")))
+        self.assert_stops("has equality deletes")
+        self.assertEqual(self.table().current_snapshot(), head)
+        self.assert_scan(numbered([0, 2]))
+
+    def test_appends_continue_without_compaction_if_another_engine_has_written_equality_deletes(self):
+        """The delete would not apply to a rewritten file, so a compaction would restore the row."""
+        self.create_topic()
+        self.sink()
+        self.commit(numbered([0, 1]))
+        other_engines.delete_by_equality(self.table(), {"id": 1})
+        self.append_in_commits(range(2, FEW_COMMITS))
+        self.stop_sink()
+        self.assertNotIn("replace", [snapshot.summary.operation.value for snapshot in self.table().snapshots()])
+        self.assert_scan(numbered([0, *range(2, FEW_COMMITS)]))
 
     def test_the_sink_reads_a_manifest_list_by_field_ids_and_not_by_field_names(self):
         """redpanda-data/redpanda 24602."""

@@ -5,9 +5,13 @@ import os
 import select
 import subprocess
 import unittest
+import unittest.mock
 
 import pyarrow
 import pyarrow.parquet
+from pyiceberg.io.pyarrow import _dataframe_to_data_files
+from pyiceberg.manifest import DataFile, DataFileContent, FileFormat, ManifestContent, ManifestWriterV2
+from pyiceberg.typedef import Record
 
 from support import ROOT
 from support.iceberg.catalogs import NAMESPACE, RESTCatalog
@@ -33,6 +37,34 @@ def rewrite(table):
     # A retry would apply the rows of the old snapshot to a newer one. This property exists only in the local copy.
     table.metadata.properties["commit.retry.num-retries"] = "0"
     table.overwrite(table.scan().to_arrow().cast(table.schema().as_arrow()))
+
+
+class DeleteManifestWriter(ManifestWriterV2):
+    def content(self):
+        return ManifestContent.DELETES
+
+    @property
+    def _meta(self):
+        return super()._meta | {"content": "deletes"}
+
+
+def delete_by_equality(table, row):
+    """Commits an equality delete file for the `id` of a row, as Flink does. The table must have no partitions."""
+    (written,) = _dataframe_to_data_files(table.metadata, arrow_rows(table, [row]), table.io)
+    file = DataFile.from_args(
+        content=DataFileContent.EQUALITY_DELETES,
+        equality_ids=[table.schema().find_field("id").field_id],
+        file_path=written.file_path,
+        file_format=FileFormat.PARQUET,
+        partition=Record(),
+        record_count=1,
+        file_size_in_bytes=written.file_size_in_bytes,
+    )
+    file.spec_id = table.spec().spec_id
+    # PyIceberg has no API for delete files.
+    with unittest.mock.patch("pyiceberg.manifest.ManifestWriterV2", DeleteManifestWriter):
+        with table.transaction() as transaction, transaction.update_snapshot().overwrite() as snapshot:
+            snapshot.append_data_file(file)
 
 
 def expire_old_snapshots(table):
