@@ -2,8 +2,13 @@
 
 MARTLET_HISTORIES=1-200 selects the seeds. A seed determines the statements, the settings and the order of the faults,
 but not their timing. In every tenth history, Spark maintains and reads the table.
+
+The sink's progress paces a history, so a slow machine makes it longer and not weaker. Each history prints the counts
+of its faults and of the sink's work.
 """
 
+import collections
+import contextlib
 import os
 import random
 import re
@@ -21,6 +26,7 @@ from support.iceberg.catalogs import RESTCatalog
 from support.iceberg.database_history import DatabaseHistory, database_rows
 from support.iceberg.sink_case import (
     INTERVAL,
+    NO_MAINTENANCE,
     PARTITION_BY,
     TIMEOUT_SECONDS,
     UPSERTS,
@@ -28,17 +34,22 @@ from support.iceberg.sink_case import (
     format_version,
     table_properties,
 )
-from support.iceberg.table_check import assert_same_rows
+from support.iceberg.table_activity import table_activity
+from support.iceberg.table_check import assert_same_rows, delete_files
 from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
 from support.storage.object_store import Endpoint, needs_seaweedfs
 
 FIRST, LAST = map(int, os.environ.get("MARTLET_HISTORIES", "1-3").split("-"))
 ROUNDS, SPARK_PERIOD = 14, 10
-COMMIT_FAULT_RATE, REQUEST_FAULT_RATE = 0.25, 0.02
-# The longer pause exceeds the session timeout.
-FREEZE_SECONDS = 0.5, 3
+COMMIT_FAULT_RATE, REQUEST_FAULT_RATE = 0.25, 0.01
+# The share of the rounds that end only when the sink has caught up.
+WAITING_ROUNDS = 0.6
 # The errors with which Spark loses a race against the sink's commit or the sink's expiry.
 SPARK_CONFLICTS = "CommitFailedException", "ValidationException", "NotFoundException", "Cannot commit rewrite"
+
+
+def described(counts):
+    return ", ".join(f"{name} {count}" for name, count in sorted(counts.items()) if count)
 
 
 @needs_seaweedfs
@@ -69,44 +80,62 @@ class Histories(IcebergS3TestCase):
             cls.addClassCleanup(cls.spark.stop)
 
     def test_every_reader_returns_the_rows_of_the_database_after_a_history_with_faults(self):
+        totals = collections.Counter()
         for seed in range(FIRST, LAST + 1):
             with self.subTest(seed=seed):
-                started = time.monotonic()
+                started, self.counts = time.monotonic(), collections.Counter()
                 try:
                     self.play(seed)
                 except Exception:
                     # pytest reports the details only after the last history.
-                    print(f"seed {seed} failed\n{traceback.format_exc()}")
+                    print(f"seed {seed} failed after {described(self.counts)}\n{traceback.format_exc()}")
                     raise
-                print(f"seed {seed} passed in {time.monotonic() - started:.0f} s")
+                print(f"seed {seed} passed in {time.monotonic() - started:.0f} s: {described(self.counts)}")
+                totals += self.counts
             self.doCleanups()
+        print(f"All histories that passed: {described(totals)}")
 
     def play(self, seed):
         self.random, self.database = random.Random(seed), f"history{seed}"
         self.topic, self.history = f"{self.database}.public.items", DatabaseHistory(random.Random(f"SQL {seed}"))
         self.has_spark, self.workers, self.late_commits = seed % SPARK_PERIOD == 0, [self.worker], []
-        self.foreign_commits = 0
         if self.has_spark:
             self.start_spark()
         catalogs = [self.path_in_s3, self.rest, self.path, self.rest_in_s3]
         self.use(self.rest if self.has_spark else catalogs[seed % len(catalogs)])
+        # The first injector receives the commits. A local path catalog has no injector.
+        self.injectors = [self.faults] if isinstance(self.catalog, RESTCatalog) else []
+        self.injectors += [self.store_faults] if self.catalog.properties else []
         # Any eight consecutive seeds combine each catalog with each format version.
         self.version = 2 + (seed // 2 + seed // 4) % 2
         self.start_pipeline()
-        self.wait_for_copy()
-        injectors = self.start_request_faults(random.Random(f"requests {seed}"))
+        self.wait_for_copy(self.workers)
+        self.start_request_faults(random.Random(f"requests {seed}"))
         events = self.choose_events()
         schedule = dict(zip(self.random.sample(range(ROUNDS), len(events)), events, strict=True))
         print(f"seed {seed}: {self.description}; {', '.join(schedule[each].__name__ for each in sorted(schedule))}")
         for number in range(ROUNDS):
-            self.write_to_database()
-            schedule.get(number, self.deliver_late_commits)()
-        for injector in injectors:
+            schedule.get(number, self.write_to_database)()
+            if self.random.random() < WAITING_ROUNDS:
+                self.wait_for_copy(self.workers)
+                self.resume_maintenance()
+            if self.random.random() < 0.5:
+                self.deliver_late_commits()
+        self.finish()
+        self.check()
+
+    def finish(self):
+        for injector in self.injectors:
             injector.clear()
         self.deliver_late_commits()
-        self.wait_for_copy()
-        self.check()
-        print(f"seed {seed}: {len(self.table().snapshots())} snapshots, {self.foreign_commits} foreign operations")
+        self.wait_for_copy(self.workers)
+        # A compaction follows almost every commit to so small a table, so the readers would rarely meet a delete file.
+        if self.random.random() < 0.7:
+            for worker in self.workers:
+                config = worker.request("GET", f"/connectors/{self.topic}/config")[1]
+                worker.create(self.topic, config | NO_MAINTENANCE)
+            self.write_to_database()
+            self.wait_for_copy(self.workers)
 
     def start_pipeline(self):
         self.partitions = self.random.choice([1, 3])
@@ -142,10 +171,9 @@ class Histories(IcebergS3TestCase):
 
     def write_to_database(self):
         self.sql(self.history.step())
-        time.sleep(self.random.choice([0, 0.15, 0.4]))
 
-    def wait_for_copy(self):
-        """Waits until the topic has all changes of the database, and the sink has committed all records."""
+    def wait_for_copy(self, workers):
+        """Waits until the topic has all changes of the database, and the workers have committed all records."""
         ((lsn,),) = self.sql("SELECT pg_current_wal_insert_lsn() - '0/0'; INSERT INTO marks DEFAULT VALUES")
         worker = self.capture_worker
         worker.wait(self.database, lambda: worker.offset(self.database)["lsn"] >= int(lsn), "the captured changes")
@@ -154,26 +182,26 @@ class Histories(IcebergS3TestCase):
             (self.topic, each.partition): self.reader.consumer.get_watermark_offsets(each, TIMEOUT_SECONDS)[1]
             for each in partitions
         }
-        for worker in self.workers:
+        for worker in workers:
             self.catch_up(worker)
 
     def start_request_faults(self, source):
+        def delay(request, forward):
+            self.late_commits.append(lambda: forward(request))
+
         def random_fault(request, forward):
-            is_commit = faults.is_commit(request)
+            is_commit = faults.is_commit(request) or faults.is_expiry(request)
             if source.random() >= (COMMIT_FAULT_RATE if is_commit else REQUEST_FAULT_RATE):
                 return forward(request)
-            if not is_commit:
-                return source.choice([faults.reject, faults.lose_request, faults.lose_response])(request, forward)
-            if fault := source.choice([*faults.TRANSIENT_FAULTS, None, None]):
-                return fault(request, forward)
-            self.late_commits.append(lambda: forward(request))
-            return None
+            if is_commit:
+                fault = source.choice([*faults.TRANSIENT_FAULTS, delay, delay])
+            else:
+                fault = source.choice([faults.reject, faults.lose_request, faults.lose_response])
+            self.counts[f"commits with {fault.__name__}" if is_commit else "other failed requests"] += 1
+            return fault(request, forward)
 
-        injectors = [self.faults] if isinstance(self.catalog, RESTCatalog) else []
-        injectors += [self.store_faults] if self.catalog.properties else []
-        for injector in injectors:
+        for injector in self.injectors:
             injector.always = random_fault
-        return injectors
 
     def choose_events(self):
         events = [self.change_schema] * self.random.randint(1, 4)
@@ -188,39 +216,84 @@ class Histories(IcebergS3TestCase):
 
     def deliver_late_commits(self):
         while self.late_commits:
-            self.late_commits.pop()()
+            status, _, _ = self.late_commits.pop()()
+            self.counts["late commits applied" if status == 200 else "late commits rejected"] += 1
 
-    def change_schema(self):
-        self.sql(self.history.change_schema())
+    def resume_maintenance(self):
+        """Restarts the tasks after a fault has failed a step of their maintenance, which would pause for five minutes."""
+        for worker in self.workers:
+            if warnings := worker.warnings(self.topic):
+                self.assertTrue(self.injectors, f"The sink has a warning without a request fault: {warnings}")
+                self.counts["failed maintenance steps"] += 1
+                worker.request("POST", f"/connectors/{self.topic}/restart?includeTasks=true")
 
-    def kill_worker(self):
-        self.restart_worker()
-        self.worker.create(self.topic, self.settings)
-
-    def freeze_worker(self):
-        self.worker.process.send_signal(signal.SIGSTOP)
+    @contextlib.contextmanager
+    def busy_sink(self):
+        """Changes the database, and runs the body either after a random delay or while a commit is in flight."""
+        hold = faults.Hold()
+        is_holding = self.random.random() < 0.6 and self.injectors
+        if is_holding:
+            self.injectors[0].inject(hold)
         try:
             self.write_to_database()
-            time.sleep(self.random.choice(FREEZE_SECONDS))
+            if is_holding:
+                self.wait(hold.arrived.is_set, "a commit")
+                self.counts["events during a commit"] += 1
+            else:
+                time.sleep(self.random.uniform(0, 0.4))
+            yield
+        finally:
+            hold.released.set()
+
+    def change_schema(self):
+        self.sql(self.history.step() + self.history.change_schema())
+        self.counts["schema changes"] += 1
+
+    def kill_worker(self):
+        with self.busy_sink():
+            self.restart_worker()
+            self.worker.create(self.topic, self.settings)
+        self.counts["kills"] += 1
+
+    def freeze_worker(self):
+        """Freezes the first worker until the second worker has taken over and has committed further changes."""
+        try:
+            with self.busy_sink():
+                self.worker.process.send_signal(signal.SIGSTOP)
+            self.add_worker()
+            self.wait_for_copy([self.second_worker])
         finally:
             self.worker.process.send_signal(signal.SIGCONT)
+        self.counts["freezes"] += 1
 
     def add_worker(self):
         """Starts the connector on a second worker, which shares the partitions or competes in its own group."""
-        group = self.random.choice([{}, {"consumer.override.group.id": f"{self.database}-competitor"}])
-        self.addCleanup(self.second_worker.delete, self.topic)
-        self.second_worker.create(self.topic, self.settings | group)
-        self.workers.append(self.second_worker)
+        self.write_to_database()
+        if self.second_worker not in self.workers:
+            group = self.random.choice([{}, {"consumer.override.group.id": f"{self.database}-competitor"}])
+            self.addCleanup(self.second_worker.delete, self.topic)
+            self.second_worker.create(self.topic, self.settings | group)
+            self.workers.append(self.second_worker)
+            self.counts["competing workers" if group else "sharing workers"] += 1
 
     def restart_tasks(self):
-        self.worker.request("POST", f"/connectors/{self.topic}/restart?includeTasks=true")
+        with self.busy_sink():
+            self.worker.request("POST", f"/connectors/{self.topic}/restart?includeTasks=true")
+        self.counts["task restarts"] += 1
 
     def run_pyiceberg(self, operation):
-        try:
-            operation(self.table())
-            self.foreign_commits += 1
-        except (CommitFailedException, ValidationException, FileNotFoundError) as error:
-            print(f"PyIceberg has lost a race against the sink: {error}")
+        with self.busy_sink():
+            table = self.table()
+            head = table.current_snapshot().snapshot_id
+            try:
+                operation(table)
+                self.counts[f"PyIceberg {operation.__name__}"] += 1
+            except (CommitFailedException, ValidationException):
+                self.counts["races lost by PyIceberg"] += 1
+            except FileNotFoundError:
+                if self.table().snapshot_by_id(head):
+                    raise
+                self.counts["races lost by PyIceberg"] += 1
 
     def rewrite_with_pyiceberg(self):
         self.run_pyiceberg(other_engines.rewrite)
@@ -230,13 +303,15 @@ class Histories(IcebergS3TestCase):
 
     def maintain_with_spark(self):
         spark = self.spark
-        try:
-            self.random.choice([spark.rewrite_data_files, spark.rewrite_manifests, spark.expire_snapshots])(self.topic)
-            self.foreign_commits += 1
-        except other_engines.SparkError as error:
-            if not any(conflict in str(error) for conflict in SPARK_CONFLICTS):
-                raise
-            print(f"Spark has lost a race against the sink: {str(error)[:300]}")
+        procedure = self.random.choice([spark.rewrite_data_files, spark.rewrite_manifests, spark.expire_snapshots])
+        with self.busy_sink():
+            try:
+                procedure(self.topic)
+                self.counts[f"Spark {procedure.__name__}"] += 1
+            except other_engines.SparkError as error:
+                if not any(conflict in str(error) for conflict in SPARK_CONFLICTS):
+                    raise
+                self.counts["races lost by Spark"] += 1
 
     def check(self):
         # The sink's expiry would delete the files that the readers are checking.
@@ -249,3 +324,5 @@ class Histories(IcebergS3TestCase):
         self.assertEqual(table.format_version, self.version)
         if self.has_spark:
             assert_same_rows(table, self.spark.rows(table), rows, "Spark's full scan")
+        self.counts += table_activity(table)
+        self.counts["final delete files"] = len(delete_files(table))

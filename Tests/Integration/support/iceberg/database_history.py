@@ -4,7 +4,9 @@ import datetime
 import decimal
 import json
 
-KEYS, STATEMENTS_PER_STEP = 40, 12
+KEYS, STATEMENTS_PER_STEP = 40, 8
+# The keys from here on belong to `DatabaseHistory.lasting_changes`.
+FIRST_LASTING_KEY = 1000
 REGIONS = "'north'", "'south'", "'é/ü'", "NULL"
 SETUP = """
 CREATE TABLE items (id int PRIMARY KEY, region text, quantity int, price numeric(9, 2), created_at timestamptz,
@@ -25,6 +27,7 @@ class DatabaseHistory:
 
     def __init__(self, random):
         self.random, self.schema_changes = random, random.sample(SCHEMA_CHANGES, len(SCHEMA_CHANGES))
+        self.steps = 0
         self.generators = {
             "region": lambda random: random.choice(REGIONS),
             "quantity": lambda random: random.choice([random.randint(-1000, 1000), "NULL"]),
@@ -54,9 +57,22 @@ class DatabaseHistory:
                 return f"DELETE FROM items WHERE id = {key};"
         return f"UPDATE items SET id = {other} WHERE id = {key} AND NOT EXISTS (SELECT FROM items WHERE id = {other});"
 
+    def lasting_changes(self):
+        """Inserts two rows, and updates one and deletes the other row of the previous step.
+
+        No later statement changes these rows, so a later upsert cannot repair a step that the sink has lost or undone.
+        """
+        key = FIRST_LASTING_KEY + 2 * self.steps
+        self.steps += 1
+        return (
+            f"{self.insert(key)} {self.insert(key + 1)} DELETE FROM items WHERE id = {key - 1};"
+            f"UPDATE items SET quantity = {key} WHERE id = {key - 2};"
+        )
+
     def step(self):
         statements = "".join(self.statement() for _ in range(STATEMENTS_PER_STEP))
-        return f"BEGIN; {statements} {self.random.choice(['COMMIT'] * 9 + ['ROLLBACK'])};"
+        end = self.random.choice(["COMMIT"] * 9 + ["ROLLBACK"])
+        return f"BEGIN; {statements} {end}; BEGIN; {self.lasting_changes()} COMMIT;"
 
     def change_schema(self):
         """Adds or widens a column. The insert ensures that an event has the new schema."""

@@ -66,9 +66,10 @@ class Hold:
     """A fault that lets the client wait, before the delivery, until the test sets `released`."""
 
     def __init__(self):
-        self.released = threading.Event()
+        self.arrived, self.released = threading.Event(), threading.Event()
 
     def __call__(self, request, forward):
+        self.arrived.set()
         self.released.wait(HOLD_SECONDS)
         return forward(request)
 
@@ -81,6 +82,11 @@ def is_commit(request):
     if request.command == "PUT":
         return request.path.endswith(".metadata.json") and b"manifest-list" in request.body
     return request.command == "POST" and b"add-snapshot" in request.body
+
+
+def is_expiry(request):
+    """Returns whether a request removes snapshots in a REST catalog. In the path catalog, `is_commit` includes it."""
+    return request.command == "POST" and b"remove-snapshots" in request.body
 
 
 class FaultInjector:
