@@ -20,7 +20,7 @@ from support.iceberg.sink_case import (
     table_properties,
     tombstones,
 )
-from support.iceberg.table_check import assert_same_rows, data_files, live_files
+from support.iceberg.table_check import assert_same_rows, data_files, delete_files, live_files
 from support.storage.object_store import Endpoint
 
 COMMITS, FEW_COMMITS = 30, 8
@@ -254,7 +254,10 @@ class BesideSpark(MaintenanceTestCase):
     def test_a_delete_file_for_several_data_files_keeps_its_effect_after_an_upsert(self):
         self.start(table_properties({"write.delete.mode": "merge-on-read", "write.delete.granularity": "partition"}))
         self.commit(keyed(numbered([6, 7])))
+        # Spark cannot write position deletes to a table that has identifier fields (apache/iceberg 11709).
+        self.spark.sql(f"ALTER TABLE lake.default.{self.topic} DROP IDENTIFIER FIELDS id")
         self.spark.sql(f"DELETE FROM lake.default.{self.topic} WHERE id IN (0, 6)")
+        self.assertEqual([file.record_count for file in delete_files(self.table())], [2])
         self.write(tombstones([1]))
         self.assert_rows(numbered([2, 3, 4, 5, 7]))
 
