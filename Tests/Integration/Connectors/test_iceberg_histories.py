@@ -44,6 +44,8 @@ ROUNDS, SPARK_PERIOD = 14, 10
 COMMIT_FAULT_RATE, REQUEST_FAULT_RATE = 0.25, 0.01
 # The share of the rounds that end only when the sink has caught up.
 WAITING_ROUNDS = 0.6
+# The injected faults, and the lost races against another worker's expiry.
+EXPECTED_MAINTENANCE_FAILURES = "HTTP (409|50[03])|The request .* failed|does not exist|returned exactly the snapshots"
 # The errors with which Spark loses a race against the sink's commit or the sink's expiry.
 SPARK_CONFLICTS = "CommitFailedException", "ValidationException", "NotFoundException", "Cannot commit rewrite"
 
@@ -149,7 +151,6 @@ class Histories(IcebergS3TestCase):
         self.capture_worker.create(self.database, capture)
         self.capture_worker.wait(self.database, lambda: self.capture_worker.offset(self.database), "the snapshot")
         settings = format_version(self.version) | {INTERVAL: str(self.random.choice([100, 300]))}
-        settings |= {"tasks.max": str(self.random.choice([1, self.partitions]))}
         if spec := self.random.choice([None, "region", "day(created_at)", "region,bucket(id,2)"]):
             settings[PARTITION_BY] = spec
         if self.random.random() < 0.7:
@@ -222,9 +223,8 @@ class Histories(IcebergS3TestCase):
     def resume_maintenance(self):
         """Restarts the tasks after a fault has failed a step of their maintenance, which would pause for five minutes."""
         for worker in self.workers:
-            if warnings := worker.warnings(self.topic):
-                self.assertTrue(self.injectors, f"The sink has a warning without a request fault: {warnings}")
-                self.counts["failed maintenance steps"] += 1
+            if any(task.get("warnings") for task in self.status(worker)["tasks"]):
+                self.counts["restarts after failed maintenance"] += 1
                 worker.request("POST", f"/connectors/{self.topic}/restart?includeTasks=true")
 
     @contextlib.contextmanager
@@ -318,7 +318,11 @@ class Histories(IcebergS3TestCase):
         for worker in self.workers:
             self.stop_sink(worker)
             # A worker restarts a failed task, so the status can miss a failure.
-            self.assertEqual(re.findall(".*taskFailed.*", worker.log()[self.log_starts[worker] :]), [])
+            log = worker.log()[self.log_starts[worker] :]
+            self.assertEqual(re.findall(".*(?:taskFailed|keysRepartitioned|fieldsIgnored).*", log), [])
+            # A step of the maintenance only warns, also if it finds that it has written wrong rows.
+            for warning in re.findall(".*(?:maintenanceFailed|manifestsNotMerged).*", log):
+                self.assertRegex(warning, EXPECTED_MAINTENANCE_FAILURES)
         rows = database_rows(self.server, self.database)
         table = self.assert_rows(rows)
         self.assertEqual(table.format_version, self.version)

@@ -1,5 +1,6 @@
 """A real S3 server (SeaweedFS), and a programmable HTTP endpoint that can also inject faults in front of it."""
 
+import contextlib
 import fcntl
 import http.client
 import http.server
@@ -166,6 +167,11 @@ class Endpoint:
                     self.wfile.write(b"" if is_head else body)
 
             do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = handle_request
+
+            def handle(self):
+                # Tests kill clients that are waiting for a response.
+                with contextlib.suppress(BrokenPipeError):
+                    super().handle()
 
             def log_message(self, *_):
                 pass
