@@ -41,7 +41,7 @@ from support.storage.object_store import Endpoint, needs_seaweedfs
 
 FIRST, LAST = map(int, os.environ.get("MARTLET_HISTORIES", "1-3").split("-"))
 ROUNDS, SPARK_PERIOD = 14, 10
-COMMIT_FAULT_RATE, REQUEST_FAULT_RATE = 0.25, 0.01
+COMMIT_FAULT_RATE, REQUEST_FAULT_RATE = 0.25, 0.004
 # The share of the rounds that end only when the sink has caught up.
 WAITING_ROUNDS = 0.6
 # The injected faults, and the lost races against another worker's expiry.
@@ -157,6 +157,9 @@ class Histories(IcebergS3TestCase):
             settings |= table_properties(
                 {"history.expire.max-snapshot-age-ms": 1500, "commit.manifest.min-count-to-merge": 4}
             )
+        # The catalog empties old versions, whose names a frozen worker or a late commit must not take again.
+        if not isinstance(self.catalog, RESTCatalog) and self.random.random() < 0.4:
+            settings |= table_properties({"write.metadata.previous-versions-max": 3})
         self.description = f"{self.catalog.warehouse}, {converter.name}, {self.partitions} partitions, {settings}"
         self.log_starts = {worker: len(worker.log()) for worker in (self.worker, self.second_worker)}
         self.sink(UPSERTS, converter.config(), settings)

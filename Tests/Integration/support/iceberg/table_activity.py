@@ -8,7 +8,7 @@ from support.iceberg.catalogs import read_file
 
 
 def table_activity(table):
-    """Returns counts by name. The expiries and the deletions include those of other engines."""
+    """Returns counts by name. They include other engines' expiries, and omit the versions that have left the log."""
     locations = [entry.metadata_file for entry in table.metadata.metadata_log] + [table.metadata_location]
     versions = [
         {each["snapshot-id"]: each for each in json.loads(read_file(table.io, location)).get("snapshots", [])}
