@@ -113,7 +113,7 @@ class RESTCatalog:
             return self.route(request.command, parts, json.loads(request.body or "{}"))
         except Exception as error:
             status = next((status for kind, status in STATUSES.items() if isinstance(error, kind)), 500)
-            if status in (400, 500):
+            if status == 500:
                 traceback.print_exc()
             kind = re.sub("^(Table|Namespace)(?=Already)", "", type(error).__name__).replace("Error", "Exception")
             return error_response(status, str(error), kind)
