@@ -345,7 +345,7 @@ format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
 # These parts need no other executable than martlet.
-BROKER_BENCHMARKS := kafka openmessaging tiered peak batch-cost event-loops rolling-restart
+BROKER_BENCHMARKS := kafka openmessaging tiered iceberg peak batch-cost event-loops rolling-restart
 bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n BINARY=… AGAINST=host:port,… KAFKA_HOME=… DEBEZIUM_HOME=…
 	@for product in $(if $(filter-out $(BROKER_BENCHMARKS),$(subst $(COMMA), ,$(or $(ONLY),all))),ClientBench PlannerBench StreamsScenarios); do \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product $$product; \
@@ -356,6 +356,7 @@ bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 O
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') $(if $(RATE),--rate '$(RATE)') \
 	  $(if $(AXIS),--axis '$(AXIS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(REPLICAS),--replicas '$(REPLICAS)') \
 	  $(if $(STREAMS_SCALE),--streams-scale '$(STREAMS_SCALE)') $(if $(STATE_MB),--state-mb '$(STATE_MB)') \
+	  $(if $(ICEBERG_SCALE),--iceberg-scale '$(ICEBERG_SCALE)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
 	$(if $(ONLY)$(CELL)$(AGAINST),,@$(MAKE) --no-print-directory debezium-bench)
 
