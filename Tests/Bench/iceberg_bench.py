@@ -47,7 +47,7 @@ FIELDS = [
     {"name": "email", "type": "string"},
     {"name": "note", "type": ["null", "string"]},
 ]
-STORES = 1_000
+STORES, DISTINCT_ROWS = 1_000, 100_000
 
 
 def avro_long(number):
@@ -77,11 +77,11 @@ UUID = KeyType("UUID", {"type": "string", "connect.name": "io.debezium.data.Uuid
 
 
 @functools.cache
-def encoded_fields(count=100_000, note_words=5):
-    """Returns random values of `FIELDS`. Rows repeat these values, but too far apart for a codec to notice."""
+def encoded_fields(note_words=5):
+    """Returns random values of `FIELDS`. Longer loads repeat these values."""
     generator, schema, values = random.Random(0), fastavro.parse_schema(json.loads(record_schema("Row", *FIELDS))), []
     words = ["".join(generator.choices("etaoinshrdlu", k=generator.randint(3, 9))) for _ in range(500)]
-    for number in range(count):
+    for number in range(DISTINCT_ROWS):
         customer = generator.randrange(1_000_000)
         row = {
             "store": number % STORES,
@@ -293,7 +293,7 @@ def appends(report, runs, scale):
 
 def backfill(report, _, scale):
     """Measures the worker's memory while every batch has rows for all partitions of the table."""
-    fields = encoded_fields(10 * STORES, BACKFILL_NOTE_WORDS)
+    fields = encoded_fields(BACKFILL_NOTE_WORDS)
     rows = int(BACKFILL_BYTES * scale * len(fields) / sum(map(len, fields)))
     with Benchmark.start() as bench:
         topic = bench.topic("backfill")
