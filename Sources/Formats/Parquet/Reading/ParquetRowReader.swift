@@ -180,7 +180,8 @@ package struct ParquetRowReader {
         var values: [ParquetValue] = []
         values.reserveCapacity(group.children.count)
         for child in group.children { values.append(try read(child)) }
-        if group.children.allSatisfy(\.columns.isEmpty) {
+        // A key path is resolved at run time here, which is too slow for each row.
+        if group.children.allSatisfy({ $0.columns.isEmpty }) {
             try skipEntries(
                 ofColumn: group.columns.lowerBound, above: group.position.repetitionLevel)
         }
