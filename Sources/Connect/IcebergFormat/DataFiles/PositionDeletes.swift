@@ -42,14 +42,18 @@ package enum PositionDeletes {
             guard referenced.utf8.elementsEqual(path.utf8) else { return positions }
             return try DeletionVector.decode(source(DeletionVector.blobRange(of: file)), of: file)
         }
-        let projection = try DataFileProjection(schema: schema, properties: [:])
+        // Decoding the path of each row is most of the work, and is needless if all rows have the same path.
+        let allRowsApply = file.referencedDataFile?.utf8.elementsEqual(path.utf8) ?? false
+        let projection = try DataFileProjection(
+            schema: allRowsApply ? IcebergSchema(fields: [.deletedPosition]) : schema,
+            properties: [:])
         var reader = try DataFileReader(file, projection: projection, source: source)
         while let row = try reader.next()?.row {
-            if case .string(let named) = row[0], named.utf8.elementsEqual(path.utf8),
-                case .int64(let position) = row[1]
-            {
-                try positions.insert(Int(position))
+            if !allRowsApply {
+                guard case .string(let named) = row[0], named.utf8.elementsEqual(path.utf8)
+                else { continue }
             }
+            if case .int64(let position) = row.last { try positions.insert(Int(position)) }
         }
         return positions
     }

@@ -184,6 +184,8 @@ import TextFormats
             Array(own.bytes[$0])
         }
         #expect(read == positions)
+        let other = try PositionDeletes.read(own.file, forDataFile: "b") { Array(own.bytes[$0]) }
+        #expect(other.isEmpty)
         #expect(
             own.file.metrics[IcebergField.deletedFilePath.id]?.upperBound
                 == Array(dataFile.path.utf8))
