@@ -9,9 +9,10 @@ package struct SnapshotExpiry: Sendable {
     /// The default of `history.expire.max-snapshot-age-ms`.
     static let defaultAgeMax = Duration.seconds(5 * 24 * 3_600)
     /// The number of snapshots that a branch without any retention setting keeps, besides those below `cappedAgeMin`.
-    static let snapshotsCap = 100
+    /// The cap admits five days of commits at the default interval, together with their compactions.
+    static let snapshotsCap = 2_000
     /// The time that a query has to finish reading a snapshot that exceeds `snapshotsCap`.
-    static let cappedAgeMin = Duration.seconds(300)
+    static let cappedAgeMin = Duration.seconds(3_600)
     /// The maximum number of snapshots that one commit removes.
     static let snapshotsMax = 2_000
     /// The share of expired snapshots, in percent, at which an expiry is worth reading all manifests.

@@ -24,9 +24,8 @@ struct MaintenancePolicyTests {
                 id: id, parentID: id > 1 ? id - 1 : nil, sequenceNumber: id,
                 timestamp: Timestamp(id * 1_000), manifestList: "list-\(id)")
             snapshot.summary = summary
-            table = try table.applying(
-                table.commit(adding: snapshot, toBranch: "main"), previousFile: nil,
-                now: snapshot.timestamp)
+            table.snapshots.append(snapshot)
+            table.refs["main"] = SnapshotRef(snapshotID: id)
         }
         return table
     }
@@ -119,8 +118,9 @@ struct MaintenancePolicyTests {
     @Test func `snapshots are capped only without retention settings and after a minimum age`()
         throws
     {
-        var table = try table(snapshots: 103)
-        #expect(try expiredIDs(table, second: 301) == [])
+        var table = try table(snapshots: 2_003)
+        #expect(try expiredIDs(table, second: 3_601) == [])
+        #expect(try expiredIDs(table, second: 3_602) == [1])
         #expect(try expiredIDs(table, second: 9_999) == [1, 2, 3])
         table.refs["tag"] = SnapshotRef(snapshotID: 2, kind: .tag)
         #expect(try expiredIDs(table, second: 9_999) == [1, 3])
@@ -131,7 +131,7 @@ struct MaintenancePolicyTests {
     }
 
     @Test func `a stale or partial load does not confirm an expiry`() throws {
-        let table = try table(snapshots: 102)
+        let table = try table(snapshots: 2_002)
         let expiry = try SnapshotExpiry(table: table, now: Timestamp(9_999_000))
         var reloaded = try table.applying(expiry.commit, previousFile: nil, now: Timestamp(0))
         _ = try expiry.cleanup(confirmedBy: reloaded)
