@@ -6,6 +6,7 @@ import Model
 final class TableSink: OffsetStoringSinkConnector {
     static let descriptor = PluginDescriptor(
         className: "test.TableSink", summary: "Reports a table.", config: [])
+    static let converterDefaults: [String: String] = [:]
     static let consumerDefaults = [
         "isolation.level": "read_committed", "auto.offset.reset": "latest",
     ]

@@ -5,6 +5,9 @@ package protocol OffsetStoringSinkConnector: SinkConnector {
     /// The connector's defaults for the consumers of its tasks, such as `isolation.level`. The worker's `consumer.`
     /// settings and the connector's `consumer.override.` settings take precedence.
     static var consumerDefaults: [String: String] { get }
+    /// The connector's defaults for the settings of its key converter and its value converter, without a prefix. The
+    /// converter's own settings take precedence, and a converter ignores a setting that it does not have.
+    static var converterDefaults: [String: String] { get }
 
     /// Changes the offsets that the connector has stored (KIP-875). The worker calls this method instead of
     /// `alterOffsets(_:)`, after it has checked that the consumer group has no members and before it changes the

@@ -61,12 +61,16 @@ final class RecordPipeline {
         /// True if the converter is a `StringConverter` from the worker's settings.
         let isInheritedStringConverter: Bool
 
-        init(isKey: Bool, _ all: JobSettings, worker: Config, plugins: PluginRegistry)
+        init(
+            isKey: Bool, _ all: JobSettings, defaults: JobSettings, worker: Config,
+            plugins: PluginRegistry
+        )
             throws(ConnectError)
         {
             let setting = isKey ? WorkerSetting.keyConverter : WorkerSetting.valueConverter
-            let (name, settings) = RecordPipeline.converterClassAndSettings(
+            let (name, configured) = RecordPipeline.converterClassAndSettings(
                 setting, all, worker: worker)
+            let settings = defaults.merging(configured) { $1 }
             self.name = name
             converter = try plugins.makeConverter(name, properties: settings, isKey: isKey)
             let plugin = try plugins.plugin(named: name, kinds: [.converter])
@@ -101,10 +105,15 @@ final class RecordPipeline {
         return (name, settings.withPrefix(key.name + "."))
     }
 
-    init(_ config: Config, worker: Config, plugins: PluginRegistry) throws(ConnectError) {
+    init(
+        _ config: Config, worker: Config, plugins: PluginRegistry,
+        converterDefaults: JobSettings = [:]
+    ) throws(ConnectError) {
         let all = config.properties
-        key = try ConverterStep(isKey: true, all, worker: worker, plugins: plugins)
-        value = try ConverterStep(isKey: false, all, worker: worker, plugins: plugins)
+        key = try ConverterStep(
+            isKey: true, all, defaults: converterDefaults, worker: worker, plugins: plugins)
+        value = try ConverterStep(
+            isKey: false, all, defaults: converterDefaults, worker: worker, plugins: plugins)
         let (name, settings) = Self.converterClassAndSettings(
             WorkerSetting.headerConverter, all, worker: worker)
         header = (name, try plugins.makeHeaderConverter(name, properties: settings))

@@ -99,6 +99,9 @@ struct ConnectorSetup: Sendable {
 
     var name: String { settings.raw["name"] ?? "" }
     var secrets: [String] { settings.secrets(plugin.descriptor.config) }
+    var converterDefaults: JobSettings {
+        (plugin.connectorType as? any OffsetStoringSinkConnector.Type)?.converterDefaults ?? [:]
+    }
 
     func makeConnector(context: any ConnectorContext) throws(ConnectError) -> any Connector {
         guard let type = plugin.connectorType else {

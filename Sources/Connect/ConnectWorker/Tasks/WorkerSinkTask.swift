@@ -34,7 +34,9 @@ final class WorkerSinkTask: OffsetStoringSinkTaskContext, WorkerTaskContext, Err
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
         (self.control, self.services) = (control, services)
         let (worker, setup) = (services.worker, services.setup)
-        pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
+        pipeline = try RecordPipeline(
+            setup.config, worker: worker.config, plugins: worker.plugins,
+            converterDefaults: setup.converterDefaults)
         errors = try RecordErrorHandler(services)
         nullSource = NullReplacementWarnings.Source(sink: setup)
         commitTimeout = worker.config[WorkerSetting.flushTimeout]

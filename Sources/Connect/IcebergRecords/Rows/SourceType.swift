@@ -10,16 +10,14 @@ struct SourceType {
         case time(TimeUnit)
         case timestamp(TimeUnit)
         /// A timestamp with a time zone.
-        case instant
+        case instant(TimeUnit)
     }
-
-    static let schemaless = SourceType(nil)
 
     private static let meanings: [String: Meaning] = [
         "uuid": .uuid,
         LogicalType.date.schemaName: .date,
         LogicalType.time.schemaName: .time(.milliseconds),
-        LogicalType.timestamp.schemaName: .instant,
+        LogicalType.timestamp.schemaName: .instant(.milliseconds),
         "io.debezium.data.VariableScaleDecimal": .variableScaleDecimal,
         "io.debezium.time.Date": .date,
         "io.debezium.time.IsoDate": .date,
@@ -32,7 +30,14 @@ struct SourceType {
         "io.debezium.time.MicroTimestamp": .timestamp(.microseconds),
         "io.debezium.time.NanoTimestamp": .timestamp(.nanoseconds),
         "io.debezium.time.IsoTimestamp": .timestamp(.microseconds),
-        "io.debezium.time.ZonedTimestamp": .instant,
+        "io.debezium.time.ZonedTimestamp": .instant(.microseconds),
+        // The Avro and Protobuf converters use these names with `exact.values=true`.
+        "time-micros": .time(.microseconds),
+        "timestamp-micros": .instant(.microseconds),
+        "timestamp-nanos": .instant(.nanoseconds),
+        "local-timestamp-millis": .timestamp(.milliseconds),
+        "local-timestamp-micros": .timestamp(.microseconds),
+        "local-timestamp-nanos": .timestamp(.nanoseconds),
     ]
 
     let schema: Schema?

@@ -39,7 +39,7 @@ extension Value {
         case (.string("-infinity"), _), (.int64(.min), .timestamp): Self.infinity.negative
         case (.string(let text), _): ISOTime.timestamp(text)
         case (.timestamp(let count), _): SourceType.TimeUnit.milliseconds.microseconds(count)
-        case (_, .timestamp(let unit)): integer.flatMap(unit.microseconds)
+        case (_, .timestamp(let unit)), (_, .instant(let unit)): integer.flatMap(unit.microseconds)
         case (_, .plain):
             integer.flatMap { Self.plausibleMilliseconds.contains($0) ? $0 * 1_000 : nil }
         default: nil

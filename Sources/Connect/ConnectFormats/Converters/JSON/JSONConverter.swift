@@ -29,7 +29,10 @@ public final class JSONConverter: Converter, HeaderConverter {
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.json.JsonConverter",
         summary: "Converts values to and from JSON.",
-        config: [schemasEnabled, cacheSize, schemaContent, decimalFormat, ConfigKey.replacesNull],
+        config: [
+            schemasEnabled, cacheSize, schemaContent, decimalFormat, ConfigKey.replacesNull,
+            ConfigKey.readsExactValues,
+        ],
         usage: SettingUsage(rules: [
             .requires(schemaContent.name, if: "schemas.enable is true") { $0[schemasEnabled] }
         ]))
@@ -46,13 +49,13 @@ public final class JSONConverter: Converter, HeaderConverter {
     public init(
         schemasEnabled: Bool, decimalFormat: DecimalFormat = .base64,
         replacesNullWithDefault: Bool = true,
-        cacheSize: Int = 1_000
+        cacheSize: Int = 1_000, readsExactValues: Bool = false
     ) {
         self.schemasEnabled = schemasEnabled
         encoder = JSONValueEncoder(
             writesDecimalsAsNumbers: decimalFormat == .numeric,
             replacesNull: replacesNullWithDefault)
-        decoder = JSONValueDecoder(replacesNull: replacesNullWithDefault)
+        decoder = JSONValueDecoder(replacesNull: replacesNullWithDefault, isExact: readsExactValues)
         layouts = SchemaCache(capacity: cacheSize)
         envelopes = EnvelopeCache(capacity: cacheSize)
     }
@@ -60,7 +63,8 @@ public final class JSONConverter: Converter, HeaderConverter {
     convenience init(_ config: Config) throws(ConnectError) {
         self.init(
             schemasEnabled: config[Self.schemasEnabled], decimalFormat: config[Self.decimalFormat],
-            replacesNullWithDefault: config[.replacesNull], cacheSize: config[Self.cacheSize])
+            replacesNullWithDefault: config[.replacesNull], cacheSize: config[Self.cacheSize],
+            readsExactValues: config[.readsExactValues])
         guard schemasEnabled, let text = config[Self.schemaContent], !text.isEmpty else { return }
         do { fixedSchema = try decoder.schema(from: Self.parseJSON(Array(text.utf8)[...])) } catch {
             throw ConnectError(.config, "The setting schema.content is invalid. \(error.message)")
@@ -139,4 +143,10 @@ extension ConfigKey<Bool> {
     static let replacesNull = boolean(
         "replace.null.with.default", default: true,
         "Whether the default of a field replaces a null value.")
+
+    /// The setting `exact.values`, which Kafka's and Confluent's converters do not have.
+    static let readsExactValues = boolean(
+        "exact.values", default: false,
+        "Whether the converter reads times with their microseconds, and rejects a value that it would have to alter."
+    )
 }

@@ -6,11 +6,16 @@ internal import TextFormats
 final class JSONValueDecoder {
     /// The maximum length of a JSON number in characters. Jackson has the same limit.
     private static let numberLengthMax = 1_000
+    /// The number of significant digits that identifies each `Double`.
+    private static let doubleDigitsMax = 17
 
     private let replacesNull: Bool
+    private let isExact: Bool
     private var expansion = ExpandedSize(encodedBytes: 0)
 
-    init(replacesNull: Bool) { self.replacesNull = replacesNull }
+    init(replacesNull: Bool, isExact: Bool) {
+        (self.replacesNull, self.isExact) = (replacesNull, isExact)
+    }
 
     /// Resets the limit on the expanded size of a record. Call this method before decoding each record.
     func beginRecord(size: Int) { expansion = ExpandedSize(encodedBytes: size) }
@@ -28,7 +33,9 @@ final class JSONValueDecoder {
         case .bool(let flag): return .boolean(flag)
         case .string(let text): return .string(text)
         case .number(let number):
-            return try Self.convertNumber(number, as: Self.isIntegral(number) ? .int64 : .float64)
+            if Self.isIntegral(number) { return try decodeNumber(number, as: .int64) }
+            if isExact, Self.exceedsDoublePrecision(number) { throw Self.inexactError(.float64) }
+            return try decodeNumber(number, as: .float64)
         case .array(let elements): return .array(try elements.map(schemalessValue))
         case .object(let members):
             let entries = try members.map { member throws(ConnectError) in
@@ -58,7 +65,7 @@ final class JSONValueDecoder {
         switch (json, schema.kind) {
         case (.bool(let flag), .boolean): return .boolean(flag)
         case (.string(let text), .string): return .string(text)
-        case (.number(let number), let kind): return try Self.convertNumber(number, as: kind)
+        case (.number(let number), let kind): return try decodeNumber(number, as: kind)
         case (.string(let text), .bytes):
             guard let bytes = SharedBytes(base64: text) else {
                 throw Self.schemaMismatchError(schema)
@@ -137,6 +144,40 @@ final class JSONValueDecoder {
             }
             .map(Value.decimal)
         }
+    }
+
+    private func decodeNumber(_ number: JSONNumber, as kind: Schema.Kind) throws(ConnectError)
+        -> Value
+    {
+        let value = try Self.convertNumber(number, as: kind)
+        guard isExact else { return value }
+        let fits =
+            switch value {
+            case .float32(let float): float.isFinite
+            case .float64(let double): double.isFinite
+            default:
+                value.integer == Int64(number.text)
+                    ?? BigDecimal(number.text)?.rescaled(to: 0)?.unscaledInt64
+            }
+        guard fits else { throw Self.inexactError(kind) }
+        return value
+    }
+
+    private static func exceedsDoublePrecision(_ number: JSONNumber) -> Bool {
+        guard number.text.utf8.count > doubleDigitsMax else { return false }
+        let zero = UInt8(ascii: "0")
+        let digits: [UInt8] = number.text.utf8.prefix { $0 | 0x20 != UInt8(ascii: "e") }.filter {
+            $0 >= zero
+        }
+        return digits.drop { $0 == zero }.dropFirst(doubleDigitsMax).contains { $0 != zero }
+    }
+
+    private static func inexactError(_ kind: Schema.Kind) -> ConnectError {
+        ConnectError(
+            .data, "The type \(kind.rawValue) cannot hold a JSON number of the record exactly.",
+            remedy:
+                "Write the number as a string. To accept an altered number, set exact.values=false on the converter."
+        )
     }
 
     /// Converts a number as Kafka does, which drops a fraction and wraps an integer that is too large.

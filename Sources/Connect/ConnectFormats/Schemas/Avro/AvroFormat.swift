@@ -18,6 +18,7 @@ struct AvroFormat: RegistryFormat {
         summary: "Converts values to and from Avro, with a schema registry.",
         config: RegistrySettings.definition + [
             AvroOptions.writesMetadata, isEnhanced, optionalMapKeys, RegistrySettings.scrubsNames,
+            ConfigKey.readsExactValues,
             RegistrySettings.fixedBooleanKey("generalized.sum.type.support", false),
             RegistrySettings.fixedBooleanKey("discard.type.doc.default", false),
             RegistrySettings.fixedBooleanKey("flatten.singleton.unions", false),
@@ -31,6 +32,7 @@ struct AvroFormat: RegistryFormat {
         options.scrubsNames = config[RegistrySettings.scrubsNames]
         options.keepsNull = config[RegistrySettings.keepsNull]
         options.allowsOptionalMapKeys = config[Self.optionalMapKeys]
+        options.readsExactValues = config[.readsExactValues]
     }
 
     func schemaText(for schema: Schema?) throws(ConnectError) -> String {

@@ -39,6 +39,8 @@ package struct AvroOptions: Sendable {
     var scrubsNames = false
     package var keepsNull = false
     var allowsOptionalMapKeys = false
+    /// True if a time for which Connect has no type gets the name of its logical type, such as `timestamp-micros`.
+    var readsExactValues = false
 
     package init(writesMetadata: Bool, isEnhanced: Bool) {
         self.writesMetadata = writesMetadata

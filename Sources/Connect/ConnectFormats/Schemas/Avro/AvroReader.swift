@@ -147,6 +147,9 @@ struct AvroReaderBuilder {
         if builder.name == nil, name?.hasPrefix(AvroOptions.unnamedRecord) == false {
             builder.name = name
         }
+        if options.readsExactValues, builder.name == nil {
+            builder.name = Self.timeTypeName(of: type)
+        }
         var defaultValue = fieldDefault
         if let json = annotations["connect.default"] {
             defaultValue = try decodeDefault(json, of: id)
@@ -222,6 +225,13 @@ struct AvroReaderBuilder {
         case (_, _, "int8"): SchemaBuilder(.int8)
         case (_, _, "int16"): SchemaBuilder(.int16)
         default: SchemaBuilder(.int32)
+        }
+    }
+
+    private static func timeTypeName(of type: AvroType) -> String? {
+        switch type.logicalType {
+        case .time, .timestamp, .localTimestamp: type.property("logicalType")?.string
+        default: nil
         }
     }
 

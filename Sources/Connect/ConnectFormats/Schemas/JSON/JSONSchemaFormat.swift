@@ -24,6 +24,7 @@ struct JSONSchemaFormat: RegistryFormat {
         summary: "Converts values to and from JSON, with a JSON Schema in a schema registry.",
         config: RegistrySettings.definition + [
             JSONConverter.decimalFormat, additionalProperties, optionalProperties, validates,
+            ConfigKey.readsExactValues,
             RegistrySettings.fixedBooleanKey("generalized.sum.type.support", false),
         ], usage: RegistrySettings.usage)
 
@@ -33,7 +34,7 @@ struct JSONSchemaFormat: RegistryFormat {
     private let makesNonRequiredOptional: Bool
     private let validates: Bool
     /// The reader of records whose schema describes no structure.
-    private let schemaless = JSONConverter(schemasEnabled: false)
+    private let schemaless: JSONConverter
 
     init(_ config: Config) {
         writer = JSONSchemaWriter(
@@ -42,6 +43,8 @@ struct JSONSchemaFormat: RegistryFormat {
             keepsNull: config[RegistrySettings.keepsNull])
         makesNonRequiredOptional = config[Self.optionalProperties]
         validates = config[Self.validates]
+        schemaless = JSONConverter(
+            schemasEnabled: false, readsExactValues: config[.readsExactValues])
     }
 
     func schemaText(for schema: Schema?) throws(ConnectError) -> String {

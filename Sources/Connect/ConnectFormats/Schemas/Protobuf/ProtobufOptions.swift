@@ -53,6 +53,7 @@ struct ProtobufOptions {
 
     static let definition: ConfigDefinition = [
         wrappers, optionalLabel, enhanced, integerEnums, unionIndexes, RegistrySettings.scrubsNames,
+        ConfigKey.readsExactValues,
         RegistrySettings.fixedBooleanKey("wrapper.for.raw.primitives", true),
         RegistrySettings.fixedBooleanKey("generate.struct.for.nulls", false),
         RegistrySettings.fixedBooleanKey("generalized.sum.type.support", false),
@@ -66,6 +67,7 @@ struct ProtobufOptions {
     let indexesUnions: Bool
     let scrubsNames: Bool
     let keepsNull: Bool
+    let readsExactValues: Bool
 
     init(_ config: Config) {
         usesWrappers = config[Self.wrappers]
@@ -75,6 +77,7 @@ struct ProtobufOptions {
         indexesUnions = config[Self.unionIndexes]
         scrubsNames = config[RegistrySettings.scrubsNames]
         keepsNull = config[RegistrySettings.keepsNull]
+        readsExactValues = config[.readsExactValues]
     }
 
     func protobufIdentifier(_ name: String) -> String { scrubsNames ? name.scrubbed : name }

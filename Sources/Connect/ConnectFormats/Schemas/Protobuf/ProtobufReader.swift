@@ -16,6 +16,8 @@ struct ProtobufReader {
         case enumeration(ProtobufEnum)
         /// A Protobuf message that represents a Connect logical type, such as a timestamp or a decimal.
         case logical
+        /// A `TimeOfDay` or a `Timestamp` that is read as a number of microseconds.
+        case microseconds(isTimeOfDay: Bool)
         /// A wrapper message, such as `Int32Value`. The associated value is the kind of its only field.
         case wrapper(ProtobufField.Kind)
         case elements(ProtobufReader)
@@ -26,6 +28,8 @@ struct ProtobufReader {
 
     let schema: Schema
     let shape: Shape
+    /// True if a value is out of range unless the Connect schema holds it exactly.
+    var isExact = false
 
     func connectValue(_ value: ProtobufValue, _ expansion: inout ValueExpansionLimit)
         throws(ConnectError)
@@ -36,6 +40,8 @@ struct ProtobufReader {
         case .scalar: converted = convertScalar(value)
         case .wrapper(let kind): converted = convertScalar(value.fields[1] ?? .zero(of: kind))
         case .logical: converted = try convertLogicalType(value.fields, &expansion)
+        case .microseconds(let isTimeOfDay):
+            converted = try Self.microseconds(value.fields, isTimeOfDay: isTimeOfDay)
         case .enumeration(let type):
             // An unknown enum constant receives the same name as in Java's Protobuf library.
             let number = Int32(clamping: Self.integerValue(value))
@@ -84,6 +90,7 @@ struct ProtobufReader {
     private func convertScalar(_ value: ProtobufValue) -> Value? {
         switch value {
         case .bool(let flag): .boolean(flag)
+        case .uint(let number) where isExact && number > UInt64(Int64.max): nil
         case .int, .uint: Value(integer: Self.integerValue(value), as: schema)
         case .float(let number): .float32(number)
         case .double(let number): .float64(number)
@@ -98,6 +105,25 @@ struct ProtobufReader {
         if case .uint(let number) = value { return Int64(bitPattern: number) }
         if case .int(let number) = value { return number }
         return 0
+    }
+
+    private static func microseconds(_ fields: ProtobufValue.Fields, isTimeOfDay: Bool)
+        throws(ConnectError) -> Value?
+    {
+        let parts = (1...4).map { Int128(integerValue(fields[$0])) }
+        var (seconds, nanoseconds) = (parts[0], parts[1])
+        if isTimeOfDay {
+            let minutes: Int128 = parts[0] * 60 + parts[1]
+            (seconds, nanoseconds) = (minutes * 60 + parts[2], parts[3])
+        }
+        guard nanoseconds.isMultiple(of: 1_000) else {
+            throw ConnectError(
+                .data, "A Protobuf time has a fraction of a microsecond.",
+                remedy:
+                    "Round the time in the producer. To keep only milliseconds, set exact.values=false on the converter."
+            )
+        }
+        return Int64(exactly: seconds * 1_000_000 + nanoseconds / 1_000).map(Value.int64)
     }
 
     private func convertLogicalType(
@@ -123,6 +149,7 @@ struct ProtobufReader {
             else { return nil }
             let date = CivilDate(
                 year: Int64(year), month: max(Int64(parts[1]), 1), day: max(Int64(parts[2]), 1))
+            if isExact, parts.prefix(3).contains(0) { return nil }
             return Int32(exactly: date.daysSince1970).map(Value.date)
         case .time:
             let seconds = parts[0] * 3_600 + parts[1] * 60 + parts[2]
@@ -152,7 +179,8 @@ struct ProtobufReaderBuilder {
             if let wrapper = Self.wrapperSchemaAndShape(message, parameters: [:]) { wrapper } else {
                 try schemaAndShape(of: message, depth: 0)
             }
-        return ProtobufReader(schema: builder.build(), shape: shape)
+        return ProtobufReader(
+            schema: builder.build(), shape: shape, isExact: options.readsExactValues)
     }
 
     private mutating func schemaAndShape(of message: ProtobufMessage, depth: Int)
@@ -204,7 +232,8 @@ struct ProtobufReaderBuilder {
         let marksNullables = options.usesOptionalLabel || options.usesWrappers
         builder.isOptional = !marksNullables || field.hasPresence || field.kind == .message
         if field.label == .repeated {
-            let element = ProtobufReader(schema: builder.build(), shape: shape)
+            let element = ProtobufReader(
+                schema: builder.build(), shape: shape, isExact: options.readsExactValues)
             let pair = element.schema.fields
             if pair.map(\.name) == ["key", "value"], element.schema.name?.hasSuffix("Entry") == true
             {
@@ -222,7 +251,8 @@ struct ProtobufReaderBuilder {
             builder.isOptional = true
         }
         builder.setParameter(ProtobufOptions.tag, String(field.number))
-        return ProtobufReader(schema: builder.build(), shape: shape)
+        return ProtobufReader(
+            schema: builder.build(), shape: shape, isExact: options.readsExactValues)
     }
 
     /// Returns the Connect schema and the shape of a field's type, ignoring whether the field is repeated.
@@ -253,6 +283,13 @@ struct ProtobufReaderBuilder {
             }
             return (builder, .logical)
         case ProtobufOptions.date: return (SchemaBuilder(logical: .date), .logical)
+        // The schemas have the names of Avro's logical types.
+        case ProtobufOptions.time where options.readsExactValues:
+            return (SchemaBuilder(.int64, name: "time-micros"), .microseconds(isTimeOfDay: true))
+        case ProtobufOptions.timestamp where options.readsExactValues:
+            return (
+                SchemaBuilder(.int64, name: "timestamp-micros"), .microseconds(isTimeOfDay: false)
+            )
         case ProtobufOptions.time: return (SchemaBuilder(logical: .time), .logical)
         case ProtobufOptions.timestamp: return (SchemaBuilder(logical: .timestamp), .logical)
         default:
