@@ -26,7 +26,7 @@ package struct ChangeReader {
     /// A tombstone that directly follows the delete event of its key changes no table. The event has already deleted
     /// the row, and only the event may have the route field and the key columns.
     ///
-    /// - Throws: An error of the kind `data` if the record's operation is unknown.
+    /// - Throws: An error of the kind `data` if the record's operation is missing or unknown.
     package mutating func change(for sinkRecord: SinkRecord) throws(ConnectError) -> RecordChange? {
         let record = sinkRecord.record
         let isTombstone = record.value.value.isNull
@@ -65,7 +65,12 @@ package struct ChangeReader {
 
     private func action(ofRow row: Value) throws(ConnectError) -> RecordChange.Action {
         guard let cdcField, let operation = row.field(at: cdcField.names) else {
-            let marker = row[field: "__deleted"]
+            let marker = row[field: "__deleted"] ?? .null
+            if let cdcField, marker.isNull {
+                throw ConnectError(
+                    .data, "The record has no operation in the field '\(cdcField.text)'.",
+                    remedy: "Correct iceberg.tables.cdc-field.")
+            }
             return marker == .string("true") || marker == .boolean(true) ? .delete : .upsert
         }
         switch operation.string?.uppercased() {

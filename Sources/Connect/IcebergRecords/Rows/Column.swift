@@ -210,11 +210,8 @@ final class Column {
 
     /// Returns the `write-default` of format version 3, or null if the field has none.
     private func writeDefault() throws(ConnectError) -> ParquetValue {
-        guard let json = field.writeDefault, json != .null else { return .null }
-        // A binary default is hexadecimal, and the conversion would read it as Base64.
-        let isBinary = if case .fixed = field.type { true } else { field.type == .binary }
-        let text = Value.string(json.string ?? json.text())
-        guard !isBinary, let value = text.primitive(as: field.type, meaning: .plain) else {
+        guard let json = field.writeDefault else { return .null }
+        guard let value = DefaultValue.decode(json, as: field.type) else {
             throw ConnectError(
                 .fatal, "The sink cannot write the default value of the column '\(path)'.",
                 remedy: "Remove the column's default value.")

@@ -77,6 +77,7 @@ struct ChangeReaderTests {
         #expect(
             try actions(.upsert(cdcField: "_cdc.op"), rows) == [.upsert, .delete, .delete, .upsert])
         expectBadRecord("'op'") { try actions(.upsert(cdcField: "op"), [json(#"{"op":"X"}"#)]) }
+        expectBadRecord("'po'") { try actions(.upsert(cdcField: "po"), [json(#"{"op":"D"}"#)]) }
     }
 
     @Test func `only the tombstone that directly follows its delete event is skipped`() throws {

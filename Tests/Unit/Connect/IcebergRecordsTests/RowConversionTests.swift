@@ -161,6 +161,12 @@ struct RowConversionTests {
         #expect(try table.append(json(#"{"b":null}"#)) == [.null, .null])
     }
 
+    @Test func `the write default of a binary column is hexadecimal`() throws {
+        let table = Table(["a": .long, "b": .binary])
+        table.schema?.fields[1].writeDefault = .string("00FF")
+        #expect(try table.append(json(#"{"a":1}"#)) == [.int64(1), .bytes([0, 255])])
+    }
+
     @Test func `fields without a column are reported while evolution is off`() throws {
         let table = Table(
             ["s": .struct([IcebergField(id: 2, name: "a", type: .long)])], evolves: false)
