@@ -27,6 +27,7 @@ final class RESTCatalog: Catalog {
 
     func loadTable(_ identifier: TableIdentifier) throws(ConnectError) -> LoadedTable? {
         let response = try client.send(paths().table(identifier) + "?snapshots=all")
+            .rejectingForeignNotFound()
         return response.status == 404 ? nil : try table(identifier, in: response)
     }
 
@@ -55,7 +56,8 @@ final class RESTCatalog: Catalog {
     func commit(_ commit: TableCommit, to table: LoadedTable) throws(ConnectError) -> CommitResult {
         do throws(ConnectError) {
             let response = try client.send(
-                paths().table(table.identifier), body: commit.json(for: table.identifier))
+                paths().table(table.identifier), body: commit.json(for: table.identifier)
+            ).rejectingForeignNotFound()
             if try isConflict(response, base: table) { return .conflict(response.error.message) }
             let body = try response.json()
             return .committed(
@@ -125,7 +127,8 @@ final class RESTCatalog: Catalog {
         var loadTime = context.uptime
         return ResolvingFileIO(stores: stores) { [self] location throws(ConnectError) in
             if let delay = access.renewalDelay, context.uptime - loadTime >= delay {
-                let body = try client.send(paths().table(identifier) + "?snapshots=refs").json()
+                let body = try client.send(paths().table(identifier) + "?snapshots=refs")
+                    .rejectingForeignNotFound().json()
                 access = TableAccess(loadResult: body, nowMillis: context.currentTimeMillis)
                 loadTime = context.uptime
             }

@@ -39,6 +39,17 @@ struct RESTCatalogTests {
         #expect(error.message.hasSuffix("Bad: not [hidden]"))
     }
 
+    @Test func `a 404 is retriable unless it has the error body of a catalog`() throws {
+        let missing = response(404, #"{"error": {"type": "NoSuchTableException", "code": 404}}"#)
+        #expect(try missing.rejectingForeignNotFound().status == 404)
+        for body in ["", "<html>", #"{"error": "Not Found"}"#] {
+            let error = #expect(throws: ConnectError.self) {
+                try response(404, body).rejectingForeignNotFound()
+            }
+            #expect(error?.isRetriable == true)
+        }
+    }
+
     @Test func `an OAuth token is requested with the credential and renewed before it expires`()
         throws
     {
