@@ -23,10 +23,7 @@ final class RowFinder {
     /// Throws a fatal error if the table has format version 1, or if the snapshot has equality deletes.
     func find(in files: TableFiles, parent: Snapshot?) throws(ConnectError) -> MatchedRows {
         guard files.metadata.formatVersion >= 2 else {
-            throw ConnectError(
-                .fatal,
-                "The table \(files.table.identifier) has format version 1, which cannot delete rows.",
-                remedy: "Upgrade the table to format version 2 with another engine.")
+            throw SinkStop.upsertsInVersion1(files.table.identifier).error
         }
         let index = try ConnectError.catching { try scan(files, parent: parent) }
         guard !index.hasEqualityDeletes else {
@@ -58,7 +55,10 @@ final class RowFinder {
         let manifests = try files.manifests(of: parent)
         var matched: [LiveFile] = []
         try files.forEachDataFile(in: manifests, columns: Set(fieldIDs)) { data in
-            guard filter.mayMatch(data.file) else { return }
+            guard
+                filter.mayMatch(
+                    data.file, isSinkFile: files.locations.sinkFileID(of: data.file.path) != nil)
+            else { return }
             let rows =
                 try matchesByPath[data.file.path]
                 ?? matches(in: files.reader(of: data.file, projection: projection))

@@ -42,7 +42,13 @@ package struct KeyFilter: Sendable {
     }
 
     /// Returns false only if the file has none of the keys. A missing or malformed bound excludes nothing.
-    package func mayMatch(_ file: DataFile) -> Bool {
-        columns.allSatisfy { column in file.metrics[column.field.id].map(column.mayMatch) ?? true }
+    ///
+    /// - Parameter isSinkFile: True if the sink has written the file. Java merges the UUID bounds of row groups with a
+    ///   signed comparison, so the UUID bounds of other files exclude nothing.
+    package func mayMatch(_ file: DataFile, isSinkFile: Bool = false) -> Bool {
+        columns.allSatisfy { column in
+            if column.field.type == .uuid, !isSinkFile { return true }
+            return file.metrics[column.field.id].map(column.mayMatch) ?? true
+        }
     }
 }

@@ -16,7 +16,7 @@ struct MaintenancePolicyTests {
         uuid: UInt64 = 1
     ) throws -> TableMetadata {
         var table = try TableDefinition(
-            identifier: TableIdentifier(parsing: "db.t"), schema: Self.schema,
+            identifier: TableIdentifier(namespace: ["db"], name: "t"), schema: Self.schema,
             properties: properties
         ).metadata(location: "s3://b/t/", uuid: UUID(high: uuid, low: 2), now: Timestamp(0))
         for id in (0..<Int64(snapshots)).map({ $0 + 1 }) {
@@ -138,6 +138,18 @@ struct MaintenancePolicyTests {
         #expect(throws: IcebergError.self) { try expiry.cleanup(confirmedBy: table) }
         reloaded.snapshots.removeFirst()
         #expect(throws: IcebergError.self) { try expiry.cleanup(confirmedBy: reloaded) }
+    }
+
+    @Test func `a key filter trusts the bounds of a UUID only in the sink's files`() throws {
+        let schema = IcebergSchema(fields: [IcebergField(id: 1, name: "id", type: .uuid)])
+        let columns = try KeyColumns(fieldIDs: [1], schema: schema)
+        func uuid(_ byte: UInt8) -> [UInt8] { Array(repeating: byte, count: 16) }
+        var file = DataFile(path: "f", recordCount: 1, fileSizeInBytes: 1)
+        file.metrics[1] = ColumnMetrics(
+            nullCount: 0, lowerBound: uuid(0x10), upperBound: uuid(0x20))
+        let filter = KeyFilter(keys: [columns.key(values: [.bytes(uuid(0x90))])], columns: columns)
+        #expect(filter.mayMatch(file, isSinkFile: false))
+        #expect(!filter.mayMatch(file, isSinkFile: true))
     }
 
     @Test func `a key filter compares bytes, and a missing bound excludes nothing`() throws {
