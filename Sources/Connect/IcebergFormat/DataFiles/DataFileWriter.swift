@@ -11,6 +11,11 @@ package struct DataFileLayout: Sendable {
     package init(schema: IcebergSchema, properties: [String: String], keyFieldIDs: [Int] = [])
         throws(IcebergError)
     {
+        guard properties["encryption.key-id"] == nil else {
+            throw IcebergError(
+                "The table has the property encryption.key-id, but the sink cannot encrypt files.",
+                kind: .unsupported)
+        }
         parquetSchema = try schema.parquetSchema()
         let name = properties["write.parquet.compression-codec"]?.lowercased() ?? "zstd"
         let codecs: [String: ParquetCodec] = [

@@ -41,13 +41,6 @@ package struct ManifestReader: Sendable {
         }
     }
 
-    /// Calls `body` for each remaining entry, including the entries with the status `deleted`.
-    package func forEach(_ body: (ManifestEntry) throws(IcebergError) -> Void) throws(IcebergError)
-    {
-        var reader = self
-        while let entry = try reader.next() { try body(entry) }
-    }
-
     /// Returns the next entry, or nil at the end of the manifest.
     package mutating func next() throws(IcebergError) -> ManifestEntry? {
         var entry: ManifestEntry

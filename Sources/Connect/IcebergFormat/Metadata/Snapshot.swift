@@ -35,8 +35,7 @@ package struct Snapshot: Hashable, Sendable {
     }
 
     package var operation: Operation? {
-        get { summary["operation"].flatMap(Operation.init(rawValue:)) }
-        set { summary["operation"] = newValue?.rawValue }
+        summary["operation"].flatMap(Operation.init(rawValue:))
     }
 
     private static let knownFields: Set = [

@@ -30,9 +30,6 @@ package struct PartitionSpec: Hashable, Sendable {
         self.fields = fields
     }
 
-    /// True if all rows belong to one partition.
-    package var isUnpartitioned: Bool { fields.allSatisfy { $0.transform == .void } }
-
     /// Returns the fields of the partition tuple.
     ///
     /// - Throws: ``IcebergError`` if the schema lacks a source column, or a transform cannot be applied.

@@ -19,7 +19,7 @@ struct SampleTable {
 
     init(version: Int = 2) throws {
         metadata = try TableDefinition(
-            identifier: TableIdentifier(parsing: "db.t"), schema: Self.schema,
+            identifier: TableIdentifier(namespace: ["db"], name: "t"), schema: Self.schema,
             spec: PartitionSpec(
                 partitionBy: "id, day(at), price, address.city", schema: Self.schema),
             properties: ["format-version": String(version)]
@@ -76,10 +76,10 @@ struct SampleTable {
     ) throws(IcebergError) -> [ManifestEntry] {
         var entries: [ManifestEntry] = []
         for manifest in try ManifestList.read(files.list) {
-            try ManifestReader(
+            var reader = try ManifestReader(
                 files.manifest, manifest: manifest, table: metadata, metrics: metrics
             )
-            .forEach { entries.append($0) }
+            while let entry = try reader.next() { entries.append(entry) }
         }
         return entries
     }
