@@ -2,6 +2,7 @@ internal import ConnectAPI
 internal import ConnectorKit
 internal import IcebergCatalog
 internal import IcebergFormat
+internal import TextFormats
 
 /// The settings of the Iceberg sink. They have the names and the defaults of Apache's sink, except for the last three.
 enum IcebergSetting {
@@ -100,10 +101,10 @@ enum IcebergSetting {
     static let usage = {
         var usage = SettingUsage(
             unlisted: [
-                "iceberg.catalog", "iceberg.connect.group-id", createPropertyPrefix,
+                "iceberg.catalog", createPropertyPrefix,
                 writePropertyPrefix + "write.parquet.compression-codec",
                 writePropertyPrefix + "write.metadata.metrics.",
-            ], rules: rules)
+            ], rules: rules + catalogRules)
         usage.derivedNames = { catalogNames(in: $0) + tableNames(in: $0) }
         return usage
     }()
@@ -113,7 +114,7 @@ enum IcebergSetting {
             "iceberg.control.topic", "iceberg.control.group-id-prefix", "iceberg.control.group-id",
             "iceberg.control.commit.timeout-ms", "iceberg.control.commit.threads",
             "iceberg.control.commit.max-consecutive-failures", "iceberg.kafka.",
-            "iceberg.coordinator.",
+            "iceberg.coordinator.", "iceberg.connect.group-id",
             "iceberg.coordinator-executor-keep-alive-timeout-ms",
             reason:
                 "Each task commits by itself, so the sink has no coordinator and no control topic."),
@@ -126,13 +127,56 @@ enum IcebergSetting {
             !hasTablePerTopic($0)
         },
         .requires(createPropertyPrefix, partitionBy.name, if: "the sink creates tables") {
-            $0[createsTables] ?? hasTablePerTopic($0)
+            creates($0)
+        },
+        .requires(idColumns.name, if: "the sink applies upserts or creates tables") {
+            upserts($0) || creates($0)
+        },
+        .requires(forcesOptional.name, if: "the sink creates tables or changes their schemas") {
+            creates($0) || evolves($0)
         },
         .requires(placeholder.name, if: "the sink applies upserts") { upserts($0) },
         .requires("tasks.max", if: "the sink appends, because upserts run in one task") {
             !upserts($0) || $0.properties["tasks.max"] == "1"
         },
     ]
+
+    private static let catalogRules: [SettingUsage.Rule] = [
+        .requires("iceberg.catalog.token", if: "iceberg.catalog.credential is not set") {
+            catalogValue("credential", in: $0).isEmpty
+        },
+        .requires(
+            "iceberg.catalog.scope", "iceberg.catalog.oauth2-server-uri",
+            if: "iceberg.catalog.credential is set"
+        ) {
+            !catalogValue("credential", in: $0).isEmpty
+        },
+        .requires(
+            "iceberg.catalog.rest.signing-name", "iceberg.catalog.rest.signing-region",
+            "iceberg.catalog.rest.access-key-id",
+            "iceberg.catalog.rest.secret-access-key", "iceberg.catalog.rest.session-token",
+            if: "iceberg.catalog.rest.sigv4-enabled is true"
+        ) { catalogValue("rest.sigv4-enabled", in: $0) == "true" },
+        .requires(
+            "iceberg.catalog.s3.", "iceberg.catalog.client.region",
+            if: "the warehouse is a bucket or the catalog is a REST catalog"
+        ) {
+            !catalogValue("uri", in: $0).isEmpty
+                || catalogValue("warehouse", in: $0).hasPrefix("s3")
+        },
+    ]
+
+    static func creates(_ config: Config) -> Bool {
+        config[createsTables] ?? hasTablePerTopic(config)
+    }
+
+    static func evolves(_ config: Config) -> Bool {
+        config[evolvesSchemas] ?? hasTablePerTopic(config)
+    }
+
+    private static func catalogValue(_ name: String, in config: Config) -> String {
+        config.properties[CatalogSettings.prefix + name]?.trimmedAsInJava.lowercased() ?? ""
+    }
 
     static func upserts(_ config: Config) -> Bool {
         config[isUpsertMode] || !config[cdcField].isEmpty
@@ -156,20 +200,28 @@ enum IcebergSetting {
 
     /// Returns the names of the settings of single tables that have an effect.
     private static func tableNames(in properties: [String: String]) -> [String] {
-        let listed = SinkSettings.list(properties[tables.name] ?? "")
-        guard listed.isEmpty else {
-            let settings = TableSetting.allCases.filter {
-                $0 != .routeRegex || properties[routeField.name] != nil
-            }
-            return listed.flatMap { table in
-                settings.map { "\(tablePrefix)\(table).\($0.rawValue)" }
-            }
+        let given = properties.keys.filter { $0.hasPrefix(tablePrefix) }.sorted()
+        let settings: SinkSettings
+        let names: [String]?
+        // Validation reports the error, and a warning would only repeat it.
+        do {
+            settings = try SinkSettings(definition.parse(properties))
+            names = try settings.tableNames()
+        } catch {
+            return given
         }
-        return properties.keys.sorted().filter { name in
-            name.hasPrefix(tablePrefix)
-                && TableSetting.allCases.contains {
-                    $0 != .routeRegex && name.hasSuffix(".\($0.rawValue)")
-                }
+        let config = settings.config
+        let suffixes = TableSetting.allCases.filter {
+            switch $0 {
+            case .routeRegex: !config[tables].isEmpty && !config[routeField].isEmpty
+            case .idColumns: upserts(config) || creates(config)
+            case .partitionBy: creates(config)
+            case .commitBranch: true
+            }
+        }.map { ".\($0.rawValue)" }
+        guard let names else {
+            return given.filter { name in suffixes.contains { name.hasSuffix($0) } }
         }
+        return names.flatMap { name in suffixes.map { "\(tablePrefix)\(name)\($0)" } }
     }
 }

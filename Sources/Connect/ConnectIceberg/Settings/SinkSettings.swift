@@ -52,8 +52,9 @@ struct SinkSettings {
 
     var upserts: Bool { IcebergSetting.upserts(config) }
     var maintainsTables: Bool { config[IcebergSetting.maintainsTables] }
-    var createsTables: Bool {
-        config[IcebergSetting.createsTables] ?? IcebergSetting.hasTablePerTopic(config)
+    var createsTables: Bool { IcebergSetting.creates(config) }
+    var hasOneTask: Bool {
+        upserts || (config.properties["tasks.max"]?.trimmedAsInJava ?? "1") == "1"
     }
     var createProperties: [String: String] {
         config.properties(withPrefix: IcebergSetting.createPropertyPrefix)
@@ -82,17 +83,32 @@ struct SinkSettings {
             ? nil : try router.fixedTables(ofTopic: topic)
     }
 
+    /// Returns each NAME for which `iceberg.table.NAME.*` reaches a table, or nil if the settings do not determine the
+    /// tables.
+    func tableNames() throws(ConnectError) -> [String]? {
+        var tables = try router.listedTables()
+        if tables.isEmpty {
+            for topic in Self.list(config.properties["topics"] ?? "") {
+                guard let fixed = try fixedTables(ofTopic: topic) else { return nil }
+                tables += fixed
+            }
+        }
+        return tables.isEmpty ? nil : tables.flatMap(Self.names(of:))
+    }
+
+    private static func names(of table: TableIdentifier) -> [String] {
+        [table.description] + (table.namespace == [defaultNamespace] ? [table.name] : [])
+    }
+
     func settings(of table: TableIdentifier) -> TableSettings {
-        let names =
-            [table.description] + (table.namespace == [Self.defaultNamespace] ? [table.name] : [])
+        let names = Self.names(of: table)
         func value(_ setting: IcebergSetting.TableSetting, or key: ConfigKey<String>) -> String {
             names.lazy.compactMap { Self.value(setting, ofTable: $0, in: config) }.first
                 ?? config[key]
         }
         var options = RowOptions()
         options.idColumns = Self.list(value(.idColumns, or: IcebergSetting.idColumns))
-        options.evolvesSchema =
-            config[IcebergSetting.evolvesSchemas] ?? IcebergSetting.hasTablePerTopic(config)
+        options.evolvesSchema = IcebergSetting.evolves(config)
         options.forcesOptional = config[IcebergSetting.forcesOptional]
         options.isCaseInsensitive = config[IcebergSetting.isCaseInsensitive]
         let placeholder = config[IcebergSetting.placeholder]
