@@ -7,11 +7,14 @@ struct ManifestOutput {
     private let files: TableFiles
     private let group: ManifestPlan.Group
     private let snapshotID: Int64
+    /// True if the snapshot merges manifests or compacts files.
+    private let readsBack: Bool
     private var writer: ManifestWriter?
     private var written: [ManifestFile] = []
 
-    init(in files: TableFiles, group: ManifestPlan.Group, snapshotID: Int64) {
+    init(in files: TableFiles, group: ManifestPlan.Group, snapshotID: Int64, readsBack: Bool) {
         (self.files, self.group, self.snapshotID) = (files, group, snapshotID)
+        self.readsBack = readsBack
     }
 
     /// Calls `addEntry` with the open manifest, and writes the manifest if it is full.
@@ -37,7 +40,7 @@ struct ManifestOutput {
     private mutating func write(_ writer: inout ManifestWriter) throws {
         let (bytes, manifest) = try writer.finish(path: files.newLocation(.manifest))
         try files.write(bytes, to: manifest.path)
-        if manifest.existing.files > 0 {
+        if readsBack || manifest.existing.files > 0 {
             // The manifest replaces committed manifests. The reader throws if an entry is missing or malformed.
             var listed = manifest
             listed.sequenceNumber = files.metadata.nextSequenceNumber

@@ -48,7 +48,9 @@ struct SnapshotProducer {
     {
         let (table, environment) = (files.metadata, files.environment)
         let id = max(1, Int64(environment.random() >> 1))
-        let (written, counters) = try writeManifests(plan, changes: changes, snapshotID: id)
+        let readsBack = plan.mergesManifests || changes.isRewrite
+        let (written, counters) = try writeManifests(
+            plan, changes: changes, snapshotID: id, readsBack: readsBack)
         let manifests = written + plan.reused
         var snapshot = Snapshot(
             id: id, parentID: parent?.id, sequenceNumber: table.nextSequenceNumber,
@@ -62,17 +64,24 @@ struct SnapshotProducer {
             manifests, for: &snapshot, table: table, syncMarker: .random(environment.random))
         let commit = try table.commit(adding: snapshot, toBranch: branch)
         try files.write(list.bytes, to: snapshot.manifestList)
+        if readsBack, try files.manifests(of: snapshot).map(\.path) != list.manifests.map(\.path) {
+            throw IcebergError(
+                "The file \(snapshot.manifestList) does not have the manifests that were written.")
+        }
         return ProducedSnapshot(snapshot: snapshot, commit: commit)
     }
 
-    private func writeManifests(_ plan: ManifestPlan, changes: FileChanges, snapshotID: Int64)
+    private func writeManifests(
+        _ plan: ManifestPlan, changes: FileChanges, snapshotID: Int64, readsBack: Bool
+    )
         throws -> ([ManifestFile], SnapshotSummaryBuilder)
     {
         var (written, counters) = ([ManifestFile](), SnapshotSummaryBuilder())
         let removed = Set(changes.removed.map { FileIdentity($0.file) })
         var notFound = removed
         for group in plan.groups {
-            var output = ManifestOutput(in: files, group: group, snapshotID: snapshotID)
+            var output = ManifestOutput(
+                in: files, group: group, snapshotID: snapshotID, readsBack: readsBack)
             for file in group.added {
                 try output.append { try $0.add(file) }
                 counters.add(file)
