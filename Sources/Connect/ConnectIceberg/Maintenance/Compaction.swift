@@ -29,7 +29,7 @@ struct Compaction {
         // Both initializers reject a column of an unsupported type, which a rewrite would lose.
         let projection = try DataFileProjection(schema: schema, properties: table.properties)
         let layout = try DataFileLayout(
-            schema: schema, properties: table.properties, keyFieldIDs: keyFieldIDs)
+            schema: schema, properties: files.writeProperties, keyFieldIDs: keyFieldIDs)
         for group in groups {
             // The original order of the rows keeps the bounds of the row groups narrow.
             let sources = group.fileIDs.compactMap { inputs[$0] }

@@ -16,20 +16,19 @@ final class TableMaintenance {
     static let failureBackoff = Duration.seconds(300)
     /// The time after which a cleanup pauses until the next run.
     static let cleanupTimeMax = Duration.seconds(5)
-    /// The number of commits that one compaction attempts while other writers win.
-    static let commitAttemptsMax = 4
 
-    private let catalog: any Catalog
+    private let session: CatalogSession
     private let branch: String
-    private let environment: TableEnvironment
     private var budget = CompactionBudget()
     private var expiredAt: Timestamp
     private var cleanup: FileCleanup?
     private var failed: [Step: (error: ConnectError, time: Timestamp)] = [:]
 
-    init(catalog: any Catalog, branch: String, environment: TableEnvironment) {
-        (self.catalog, self.branch, self.environment) = (catalog, branch, environment)
-        expiredAt = environment.now()
+    private var environment: TableEnvironment { session.environment }
+
+    init(session: CatalogSession, branch: String) {
+        (self.session, self.branch) = (session, branch)
+        expiredAt = session.environment.now()
     }
 
     /// Performs the work that is due, unless the sink does not own the table. A run without due work performs no I/O.
@@ -43,8 +42,7 @@ final class TableMaintenance {
     /// - Returns: The failures of the steps that have not been repeated since, for warnings.
     func run(on table: inout LoadedTable, keyFieldIDs: [Int] = []) -> [ConnectError] {
         for step in Step.allCases where !environment.interruption.isRequested {
-            let identity = catalog.identity(of: table.identifier)
-            guard TableOwnership.isOwned(table.metadata, identity: identity) else { return [] }
+            guard session.owns(table) else { return [] }
             if let time = failed[step]?.time, environment.now() - time < Self.failureBackoff {
                 continue
             }
@@ -79,12 +77,17 @@ final class TableMaintenance {
         var isCommitted = false
         defer { if !isCommitted { budget.discardPlan() } }
         var compaction = try Compaction(groups: groups, manifests: manifests, files: files)
-        do {
-            try compaction.rewrite(keyFieldIDs: keyFieldIDs)
+        do throws(ConnectError) {
+            try ConnectError.catching { try compaction.rewrite(keyFieldIDs: keyFieldIDs) }
         } catch {
+            var failure = error
             // No commit has named these files. A failure that repeats would otherwise leak files each time.
-            for file in compaction.outputs { try table.io.delete(file.path) }
-            throw error
+            do throws(ConnectError) {
+                for file in compaction.outputs { try table.io.delete(file.path) }
+            } catch {
+                failure.message += " The rewritten files were not deleted. \(error.message)"
+            }
+            throw failure
         }
         isCommitted = try commit(compaction, to: &table)
     }
@@ -98,24 +101,33 @@ final class TableMaintenance {
         return groups
     }
 
-    /// Returns false if other writers have changed the inputs or have won each attempt.
+    /// Returns false if other writers have changed the inputs.
     private func commit(_ compaction: Compaction, to table: inout LoadedTable) throws -> Bool {
-        for _ in 0..<Self.commitAttemptsMax {
+        var isStale = false
+        return try session.retryingConflicts(on: table.identifier) { () -> Bool? in
+            if isStale { try reload(&table) }
+            isStale = true
             let files = TableFiles(table, environment: environment)
-            guard let changes = try compaction.changes(toBranch: branch, of: files) else { break }
+            guard let changes = try compaction.changes(toBranch: branch, of: files) else {
+                return false
+            }
             let producer = SnapshotProducer(files: files, branch: branch, mergesManifests: false)
-            if try commit(producer.produce(changes).commit, to: &table) { return true }
+            guard let committed = try session.send(producer.produce(changes).commit, to: table)
+            else { return nil }
+            table = committed
+            return true
         }
-        return false
     }
 
     private func expire(_ table: inout LoadedTable) throws {
         guard cleanup == nil else { return }
         try table.metadata.checkPositionsBeforeExpiry(named: table.identifier)
         let expiry = try SnapshotExpiry(table: table.metadata, now: environment.now())
-        guard expiry.isDue(previous: expiredAt, now: environment.now()),
-            try commit(expiry.commit, to: &table)
-        else { return }
+        guard expiry.isDue(previous: expiredAt, now: environment.now()) else { return }
+        guard let committed = try session.send(expiry.commit, to: table) else {
+            return try reload(&table)
+        }
+        table = committed
         expiredAt = environment.now()
         guard table.metadata.permitsFileDeletion else { return }
         try reload(&table)
@@ -145,25 +157,11 @@ final class TableMaintenance {
         }
     }
 
-    /// Sends a commit once, and updates `table`. Returns false after a conflict.
-    private func commit(_ commit: TableCommit, to table: inout LoadedTable) throws(ConnectError)
-        -> Bool
-    {
-        switch try catalog.commit(commit, to: table) {
-        case .committed(let committed):
-            table = committed
-            return true
-        case .notConfirmed(let cause, let isConflict):
-            guard isConflict else { throw cause }
-            try reload(&table)
-            return false
-        }
-    }
-
     private func reload(_ table: inout LoadedTable) throws(ConnectError) {
-        guard let loaded = try catalog.loadTable(table.identifier),
-            loaded.metadata.uuid == table.metadata.uuid
-        else { throw ConnectError(.failed, "The table was dropped or replaced.") }
+        let loaded = try session.reload(table.identifier)
+        guard loaded.metadata.uuid == table.metadata.uuid else {
+            throw ConnectError(.failed, "The table was replaced.")
+        }
         table = loaded
     }
 }

@@ -86,7 +86,7 @@ struct MatchedRows {
     {
         let (bytes, file) = try PositionDeletes.write(
             positions, of: data, path: files.newLocation(.positionDeletes),
-            properties: files.metadata.properties)
+            properties: files.writeProperties)
         try files.write(bytes, to: file.path)
         return file
     }

@@ -6,11 +6,13 @@ internal import IcebergFormat
 internal import Model
 internal import Parquet
 
-/// The clock, the random numbers and the interruption that the operations on tables use.
+/// The clock, the random numbers, the interruption and the settings that the operations on tables use.
 struct TableEnvironment {
     let interruption: Interruption
     let now: () -> Timestamp
     var random: () -> UInt64 = { UInt64.random(in: .min ... .max) }
+    /// The connector's `write-props`.
+    var writeProperties: [String: String] = [:]
 }
 
 /// The files of one loaded table. The methods throw `IcebergError` or `ConnectError`.
@@ -23,6 +25,10 @@ struct TableFiles {
     let locations: FileLocations
 
     var metadata: TableMetadata { table.metadata }
+    /// The properties with which data files and delete files are written.
+    var writeProperties: [String: String] {
+        metadata.properties.merging(environment.writeProperties) { _, configured in configured }
+    }
 
     init(_ table: LoadedTable, environment: TableEnvironment) {
         (self.table, self.environment) = (table, environment)

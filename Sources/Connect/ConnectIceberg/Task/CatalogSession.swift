@@ -16,14 +16,19 @@ final class CatalogSession {
     private let context: any PluginContext
     private var lastConflict: ConnectError?
 
-    init(settings: SinkSettings, context: any PluginContext) {
-        self.context = context
+    init(catalog: any Catalog, environment: TableEnvironment, context: any PluginContext) {
+        (self.catalog, self.environment, self.context) = (catalog, environment, context)
+    }
+
+    convenience init(settings: SinkSettings, context: any PluginContext) {
         let maintainsTables = settings.maintainsTables
-        catalog = settings.catalog.makeCatalog(context: context) {
+        let catalog = settings.catalog.makeCatalog(context: context) {
             maintainsTables && TableOwnership.isOwned($0, identity: $1)
         }
-        environment = TableEnvironment(
-            interruption: context.interruption, now: { Timestamp(context.currentTimeMillis) })
+        let environment = TableEnvironment(
+            interruption: context.interruption, now: { Timestamp(context.currentTimeMillis) },
+            writeProperties: settings.writeProperties)
+        self.init(catalog: catalog, environment: environment, context: context)
     }
 
     /// Loads a table that existed before.

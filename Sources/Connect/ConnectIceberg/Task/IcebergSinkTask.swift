@@ -28,7 +28,9 @@ final class IcebergSinkTask: SinkTask {
     private var consumer = ConsumerProgress()
     private var searches = DeleteEventSearches()
     private var gapWarning = GapWarning()
-    private var assignment: Set<SinkPartition> = []
+    private var assignment: Set<SinkPartition> = [] {
+        didSet { services.assignment = assignment }
+    }
     /// The assigned partitions whose start is not determined yet. The task takes no records while one exists.
     private var unstarted: Set<SinkPartition> = []
     /// The assigned partitions of each table, or nil if any partition can reach any table.
@@ -192,9 +194,9 @@ final class IcebergSinkTask: SinkTask {
         }
         try noting {
             guard let change = try reader.change(for: record) else { return }
-            for route in try router.routes(for: change, topic: record.record.topic) {
-                try noting { try write(route, of: record) }
-            }
+            let routes = try router.routes(for: change, topic: record.record.topic)
+            if routes.isEmpty { warnAboutUnroutedRecords(of: record.origin.topic) }
+            for route in routes { try noting { try write(route, of: record) } }
         }
         if let failure {
             if try beginsSearch(before: record) { return false }
@@ -205,6 +207,14 @@ final class IcebergSinkTask: SinkTask {
             try commit(batched)
         }
         return true
+    }
+
+    private func warnAboutUnroutedRecords(of topic: String) {
+        services.setWarning(
+            "recordsNotRouted", about: topic,
+            "Records of the topic \(topic) were skipped, because their route field is missing or matches no "
+                + "route-regex. Check \(IcebergSetting.routeField.name). To skip records without this warning, use "
+                + "a filter transform.")
     }
 
     /// Begins a search if a bad record is a tombstone whose predecessor the task has not read.

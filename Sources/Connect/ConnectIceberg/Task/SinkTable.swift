@@ -268,8 +268,16 @@ final class SinkTable {
     }
 
     /// Performs the maintenance that is due after a commit or a load. A failure only causes a warning.
-    func maintain(_ committed: LoadedTable) throws {
+    func maintain(_ committed: LoadedTable, afterCommit: Bool = true) throws {
         guard services.settings.maintainsTables else { return }
+        warnIfOwnerDiffers(committed)
+        let lowest = progress.position.partitions.min { $0.key < $1.key }
+        guard
+            services.settings.hasOneTask
+                || schedule.isDue(
+                    lowest: lowest.map { ($0.key, $0.value.nextOffset) },
+                    assignment: services.assignment, afterCommit: afterCommit)
+        else { return }
         var table = committed
         let failures = maintenance.run(
             on: &table, keyFieldIDs: progress.position.key?.fieldIDs ?? [])
@@ -279,12 +287,26 @@ final class SinkTable {
         try adopt(table)
     }
 
+    private func warnIfOwnerDiffers(_ table: LoadedTable) {
+        let identity = services.session.catalog.identity(of: name)
+        let differs =
+            table.metadata.properties[TableOwnership.property].map { $0 != identity } ?? false
+        services.setWarning(
+            "tableNotMaintained", about: name,
+            differs
+                ? "The table \(name) is not maintained, because it was created under another name or catalog address. "
+                    + "If the table has moved, set its property \(TableOwnership.property) to '\(identity)'. If it is "
+                    + "a copy that shares files with another table, remove the property."
+                : nil)
+    }
+
     /// Loads a table without a batch, which repairs a stale version hint, and continues the table's maintenance.
     ///
     /// A failure only causes a warning, because an operator may drop a table that receives no more records.
     func maintainWhileIdle() throws {
         idleDelay = min(idleDelay * 2, Self.idleDelays.upperBound)
-        do { try maintain(reload(in: services.session)) } catch let error as ConnectError
+        do { try maintain(reload(in: services.session), afterCommit: false) } catch let error
+            as ConnectError
             where error.kind != .interrupted
         {
             idleDeadline = error.isRetriable ? context.uptime + idleDelay : nil
@@ -293,7 +315,6 @@ final class SinkTable {
         }
     }
 
-    private lazy var maintenance = TableMaintenance(
-        catalog: services.session.catalog, branch: branch, environment: services.session.environment
-    )
+    private var schedule = MaintenanceSchedule()
+    private lazy var maintenance = TableMaintenance(session: services.session, branch: branch)
 }

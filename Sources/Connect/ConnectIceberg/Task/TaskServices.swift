@@ -10,6 +10,7 @@ final class TaskServices {
     let session: CatalogSession
     /// The number of partitions of each topic that the task consumes.
     var partitionCounts: [String: Int] = [:]
+    var assignment: Set<SinkPartition> = []
     private var warnings: [(event: String, subject: String, text: String)] = []
 
     init(settings: SinkSettings, context: any OffsetStoringSinkTaskContext) {

@@ -40,10 +40,9 @@ final class MaintainedTable {
     let context = Context()
     let root: String
     let catalog: any Catalog
-    let environment: TableEnvironment
+    var environment: TableEnvironment
     var table: LoadedTable
-    lazy var maintenance = TableMaintenance(
-        catalog: catalog, branch: "main", environment: environment)
+    lazy var maintenance = makeMaintenance(catalog: catalog)
     private let disk = LinuxFileSystem()
 
     var files: TableFiles { TableFiles(table, environment: environment) }
@@ -124,6 +123,12 @@ final class MaintainedTable {
         var changes = try finder(ids + rows.keys).find(in: files, parent: head).writeDeletes()
         changes.added += try write(rows)
         #expect(try commit(changes).mergeFailure == nil)
+    }
+
+    func makeMaintenance(catalog: any Catalog) -> TableMaintenance {
+        TableMaintenance(
+            session: CatalogSession(catalog: catalog, environment: environment, context: context),
+            branch: "main")
     }
 
     func maintain() -> [ConnectError] { maintenance.run(on: &table) }

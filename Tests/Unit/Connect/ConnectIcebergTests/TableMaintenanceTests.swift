@@ -131,6 +131,44 @@ struct TableMaintenanceTests {
         #expect(lake.head?.operation == .append)
     }
 
+    @Test func `a compaction applies the connector's write properties`() throws {
+        let lake = try MaintainedTable()
+        lake.environment.writeProperties = ["write.metadata.metrics.default": "none"]
+        for id in 0..<4 { try lake.append([id]) }
+        #expect(lake.maintain().isEmpty)
+        var hasBounds: [Bool] = []
+        try lake.files.forEachDataFile(in: lake.files.manifests(of: lake.head), columns: [3]) {
+            hasBounds.append($0.file.metrics[3]?.lowerBound != nil)
+        }
+        #expect(hasBounds == [false])
+    }
+
+    @Test func `an encrypted table receives no data file`() {
+        #expect(throws: IcebergError.self) {
+            try DataFileLayout(
+                schema: MaintainedTable.schema, properties: ["encryption.key-id": "k"])
+        }
+    }
+
+    @Test
+    func
+        `a task without the lowest partition maintains a table only while that partition stands still`()
+    {
+        let lowest = SinkPartition(topic: "t", partition: 0)
+        func runs(assignment: Set<SinkPartition>, advances: Bool, afterCommit: Bool = true) -> Int {
+            var schedule = MaintenanceSchedule()
+            return (0..<20).count { (step: Int64) in
+                schedule.isDue(
+                    lowest: (lowest, advances ? step : 0), assignment: assignment,
+                    afterCommit: afterCommit)
+            }
+        }
+        #expect(runs(assignment: [lowest], advances: true) == 20)
+        #expect(runs(assignment: [], advances: true) == 0)
+        #expect(runs(assignment: [], advances: false) == 2)
+        #expect(runs(assignment: [], advances: false, afterCommit: false) == 0)
+    }
+
     @Test func `a table of another identity is not maintained`() throws {
         let lake = try tableWithReplacedFile([TableOwnership.property: "file:///original"])
         #expect(lake.maintain().isEmpty)
@@ -148,8 +186,7 @@ struct TableMaintenanceTests {
     @Test func `an expiry whose outcome is unknown deletes no file`() throws {
         let lake = try tableWithReplacedFile()
         let stored = try lake.storedFiles()
-        lake.maintenance = TableMaintenance(
-            catalog: LossyCatalog(lake.catalog), branch: "main", environment: lake.environment)
+        lake.maintenance = lake.makeMaintenance(catalog: LossyCatalog(lake.catalog))
         #expect(lake.maintain().count == 1)
         #expect(try lake.catalog.loadTable(lake.table.identifier)?.metadata.snapshots.count == 1)
         #expect(try lake.storedFiles() == stored)
