@@ -5,9 +5,6 @@ import json
 import os
 import subprocess
 
-from pyiceberg import types
-from pyiceberg.schema import Schema
-
 from support.cluster import BINARY
 from support.connect.connect_generator import struct
 from support.connect.documented_worker import example
@@ -73,11 +70,36 @@ class Examples(IcebergTestCase):
         self.sink({"iceberg.tables": f"default.{self.topic}"})
         self.wait_for_warning("were not stored: extra")
 
-    def test_a_converter_that_replaces_null_with_a_default_causes_a_warning_that_names_the_setting(self):
+    def test_a_null_stays_null_without_a_setting_of_the_converter(self):
         schema = struct(id=INT64, note=optional(STRING) | {"default": "default"})
-        self.write(with_schema(schema, [{"id": 1, "note": None}]))
+        self.write(with_schema(schema, rows := [{"id": 1, "note": None}]))
         self.sink({"value.converter.schemas.enable": "true"})
-        self.wait_for_warning("To keep NULL, set value.converter.replace.null.with.default=false.")
+        self.assert_rows(rows)
+
+    def test_a_schemaless_number_that_the_converter_would_alter_is_a_dead_letter(self):
+        self.write(
+            [{"id": 2**64 + 1}, b'{"id": 2, "price": 12345678901234567.89}', row := {"id": 3, "price": 0.1 + 0.2}]
+        )
+        self.sink(self.dead_letter_settings())
+        self.assert_rows([row])
+        self.assertEqual(self.dead_letter_offsets(), {0, 1})
+
+    def test_a_number_that_does_not_fit_its_integer_schema_is_a_dead_letter(self):
+        self.write(with_schema(struct(id={"type": "int32"}), [{"id": 1.5}, {"id": 2**31}, {"id": 2.0}]))
+        self.sink(SCHEMAS, self.dead_letter_settings())
+        self.assert_rows([{"id": 2}])
+        self.assertEqual(self.dead_letter_offsets(), {0, 1})
+
+    def test_a_record_without_a_route_causes_a_warning(self):
+        self.write(numbered([1]))
+        self.sink({"iceberg.tables.dynamic-enabled": "true", "iceberg.tables.route-field": "misspelled"})
+        self.wait_for_warning("were skipped, because their route field is missing")
+
+    def test_a_table_that_was_created_under_another_address_causes_a_warning(self):
+        self.catalog.create(self.topic, NUMBERED, properties={"martlet.maintenance.owner": "http://old"})
+        self.write(numbered([1]))
+        self.sink()
+        self.wait_for_warning("set its property martlet.maintenance.owner")
 
     def test_the_commands_that_change_the_offsets_take_over_a_table_of_another_writer(self):
         other_engines.append(self.catalog.create(self.topic, NUMBERED), numbered(range(2)))
@@ -99,29 +121,40 @@ class Timestamps(RegistryCase, IcebergTestCase):
         "type": "record",
         "name": "Times",
         "fields": [
-            {"name": unit, "type": {"type": "long", "logicalType": f"timestamp-{unit}"}}
-            for unit in ("millis", "micros")
+            {"name": name, "type": {"type": "long", "logicalType": logical_type}}
+            for name, logical_type in [
+                ("millis", "timestamp-millis"),
+                ("micros", "timestamp-micros"),
+                ("wall", "local-timestamp-micros"),
+                ("of_day", "time-micros"),
+            ]
         ],
     }
+    PROTOBUF = """syntax = "proto3"; import "google/protobuf/timestamp.proto";
+        message Times { google.protobuf.Timestamp placed = 1; }"""
 
-    def start(self, kind, converter, schema, value):
+    def start(self, kind, converter, schema, value, *settings):
         schema_id = self.register(f"{self.topic}-value", kind, schema)
         self.write([self.python_write(kind, self.topic, schema_id, value)])
-        self.sink({"value.converter": converter, "value.converter.schema.registry.url": REGISTRY_URL})
+        self.sink({"value.converter": converter, "value.converter.schema.registry.url": REGISTRY_URL}, *settings)
 
-    def test_avro_milliseconds_become_a_timestamp_and_microseconds_become_a_long(self):
-        self.start("avro", "AvroConverter", self.AVRO, {"millis": TIME_IN_MILLISECONDS, "micros": TIME})
-        table = self.assert_rows([{"millis": TIME_IN_MILLISECONDS, "micros": 1_772_357_400_123_456}])
-        self.assertEqual(column_types(table), {"millis": "timestamptz", "micros": "long"})
+    def test_avro_times_keep_their_microseconds(self):
+        row = {"millis": TIME_IN_MILLISECONDS, "micros": TIME, "wall": TIME.replace(tzinfo=None), "of_day": TIME.time()}
+        self.start("avro", "AvroConverter", self.AVRO, row)
+        expected = {"millis": "timestamptz", "micros": "timestamptz", "wall": "timestamp", "of_day": "time"}
+        self.assertEqual(column_types(self.assert_rows([row])), expected)
 
-    def test_an_existing_timestamp_column_rejects_avro_microseconds(self):
-        self.catalog.create(self.topic, Schema(types.NestedField(1, "micros", types.TimestamptzType())))
-        self.start("avro", "AvroConverter", self.AVRO, {"millis": TIME_IN_MILLISECONDS, "micros": TIME})
-        self.assert_stops("micros")
+    def test_a_protobuf_timestamp_keeps_its_microseconds(self):
+        self.start("protobuf", "ProtobufConverter", self.PROTOBUF, {"placed": "2026-03-01T09:30:00.123456Z"})
+        self.assertEqual(column_types(self.assert_rows([{"placed": TIME}])), {"placed": "timestamptz"})
 
-    def test_a_protobuf_timestamp_keeps_only_its_milliseconds(self):
-        schema = """syntax = "proto3"; import "google/protobuf/timestamp.proto";
-            message Times { google.protobuf.Timestamp placed = 1; }"""
-        self.start("protobuf", "ProtobufConverter", schema, {"placed": "2026-03-01T09:30:00.123456Z"})
-        table = self.assert_rows([{"placed": TIME_IN_MILLISECONDS}])
-        self.assertEqual(column_types(table), {"placed": "timestamptz"})
+    def test_a_protobuf_timestamp_with_nanoseconds_stops_the_task(self):
+        self.start("protobuf", "ProtobufConverter", self.PROTOBUF, {"placed": "2026-03-01T09:30:00.123456789Z"})
+        self.assert_stops("fraction of a microsecond")
+
+    def test_a_setting_of_the_converter_overrides_the_default_of_the_sink(self):
+        inexact = {"value.converter.exact.values": "false"}
+        self.start(
+            "protobuf", "ProtobufConverter", self.PROTOBUF, {"placed": "2026-03-01T09:30:00.123456789Z"}, inexact
+        )
+        self.assert_rows([{"placed": TIME_IN_MILLISECONDS}])
