@@ -164,6 +164,25 @@ class Campaigns(unittest.TestCase):
         campaign = self.run_with(run)
         self.assertEqual(([each.history.seed for each in campaign.confirmed], len(campaign.unstable)), ([0], 7))
 
+    def confirmed_fields(self, kafka, martlet):
+        """Runs a campaign in which each system cycles through its transcripts, which have the two steps of a history."""
+        self.histories = [History(0, STEADY, 2 * (Disconnect("a"),))]
+        transcripts = {"Kafka": itertools.cycle(kafka), "Martlet": itertools.cycle(martlet)}
+        campaign = self.run_with(lambda testbed, histories, expected: [next(transcripts[testbed])])
+        return [each.field for each in campaign.confirmed]
+
+    def test_random_values_do_not_count_if_the_executions_differ_at_alternating_steps(self):
+        first, second, third = ([{"Early": early}, {"Late": late}] for early, late in ((0, 0), (1, 1), (0, 2)))
+        self.assertEqual(self.confirmed_fields([first, second], [third]), [])
+
+    def test_a_random_value_does_not_hide_a_later_difference(self):
+        kafka = [[{"Random": number}, {"Fixed": 0}] for number in range(3)]
+        self.assertEqual(self.confirmed_fields(kafka, [[{"Random": 0}, {"Fixed": 1}]]), ["Fixed"])
+
+    def test_a_random_value_does_not_hide_another_field_of_its_step(self):
+        kafka = [[{"Fixed": 0, "Random": number}, {}] for number in range(3)]
+        self.assertEqual(self.confirmed_fields(kafka, [[{"Fixed": 1, "Random": 0}, {}]]), ["Fixed"])
+
     def test_a_second_run_with_a_cache_does_not_start_kafka(self):
         cache = TranscriptCache(self.enterContext(tempfile.TemporaryDirectory()))
         campaigns = [self.run_campaign(mock.Mock(), cache) for _ in range(2)]

@@ -6,11 +6,13 @@ import time
 import traceback
 
 from support.differential import execution
-from support.differential.comparison import first_difference
+from support.differential.comparison import first_difference, unequal_values
 from support.differential.testbed import USERS, Disturbed
 
-# The number of further executions of a history that has shown a difference.
+# The number of repetitions of a history that must show a difference in a value that Kafka reproduces.
 CONFIRMATIONS = 4
+# The limit of the repetitions of one history, including those that differ in a value that is random in Kafka.
+REPETITIONS_MAX = 12
 # The number of clusters that one system may start for one profile.
 STARTS_MAX = 40
 
@@ -20,9 +22,34 @@ def batches_of(histories):
     return [histories[start : start + USERS] for start in range(0, len(histories), USERS)]
 
 
-def is_random_in_kafka(first, second):
-    """Returns true if two executions of a history differ at the same step, and Kafka's observations also differ."""
-    return first.index == second.index and first.observations[0] != second.observations[0]
+def is_random_in_kafka(difference, transcripts):
+    """Returns true if the value that differs is not the same in all of Kafka's transcripts of the history."""
+    return any(
+        all(key == other for key, other in zip(path, difference.path))
+        for transcript in transcripts
+        for path, _, _ in unequal_values(difference.observations[0], transcript[difference.index])
+    )
+
+
+class Repetitions:
+    """The further executions of a history that has shown a difference."""
+
+    def __init__(self, history):
+        self.history = history
+        # Kafka's transcript of each execution, and the execution's first difference or None.
+        self.transcripts, self.differences = [], []
+
+    @property
+    def confirmations(self):
+        """The differences in values that Kafka reproduces. There are none if the systems have agreed once."""
+        if None in self.differences:
+            return []
+        return [each for each in self.differences if not is_random_in_kafka(each, self.transcripts)]
+
+    @property
+    def is_decided(self):
+        is_exhausted = len(self.differences) == REPETITIONS_MAX
+        return is_exhausted or None in self.differences or len(self.confirmations) >= CONFIRMATIONS
 
 
 class System:
@@ -85,7 +112,7 @@ class Campaign:
         self.kafka, self.martlet, self.report, self.cache = kafka, martlet, report, cache
         # The number of times that each permitted difference has occurred.
         self.tally = collections.Counter()
-        # The differences that have occurred in every execution of their history, and the other differences.
+        # The differences that the repetitions of their histories have confirmed, and the other differences.
         self.confirmed, self.unstable = [], []
 
     def compare(self, histories):
@@ -104,10 +131,21 @@ class Campaign:
             self.report(f"{count} of {len(histories)} histories have run, and {len(first)} differ")
         seconds = [f"{each.seconds / len(histories):.2f} s on {each.name}" for each in (self.kafka, self.martlet)]
         self.report(f"A history took {' and '.join(seconds)}")
-        # Kafka's result is sometimes random, for example because of the order of random member IDs in a hash table.
-        differences = list(filter(None, self.compare([each.history for each in first])))
-        for _ in range(CONFIRMATIONS - 1):
-            repeated = zip(differences, self.compare([each.history for each in differences]))
-            differences = [after for before, after in repeated if after and not is_random_in_kafka(before, after)]
-        self.confirmed = differences
-        self.unstable = [each for each in first if all(each.history is not other.history for other in differences)]
+        self.confirmed = self.confirm([each.history for each in first])
+        confirmed = [each.history for each in self.confirmed]
+        self.unstable = [each for each in first if each.history not in confirmed]
+
+    def confirm(self, histories):
+        """Repeats histories, and returns a difference of each one that always differs and is not merely random.
+
+        Kafka's result is sometimes random, for example because the range assignor sorts random member IDs. A difference
+        in such a value proves nothing, but can precede a real one, so the history is repeated further.
+        """
+        repetitions = list(map(Repetitions, histories))
+        while undecided := [each for each in repetitions if not each.is_decided][:USERS]:
+            batch = [each.history for each in undecided]
+            expected = self.kafka.run(batch)
+            for each, transcript, difference in zip(undecided, expected, self.compare_with(batch, expected)):
+                each.transcripts.append(transcript)
+                each.differences.append(difference)
+        return [each.confirmations[-1] for each in repetitions if each.confirmations]

@@ -1,7 +1,8 @@
 """The scenarios of classic, consumer, share and streams groups.
 
 A member ID that a client chooses starts with `~`, so that it sorts after every ID that a coordinator generates. The
-range assignor then gives the same result in every execution.
+range assignor then gives the same result in every execution, unless the group has several generated IDs. The ID that a
+consumer group generates is random from its first character on.
 """
 
 from support.differential.fields import subscription
