@@ -18,7 +18,7 @@ from support.differential.generator import generate
 from support.differential.history import RESTARTS, STEADY, Disconnect, Fault, History, Request
 from support.differential.recordings import TranscriptCache
 from support.differential.reduction import reduce
-from support.differential.testbed import Disturbed
+from support.differential.testbed import Disturbed, offsets_partition, prefixes
 
 
 class Table(unittest.TestCase):
@@ -193,6 +193,18 @@ class Campaigns(unittest.TestCase):
         cache.transcripts(self.histories[:1], lambda histories: [[{"Skipped": "outdated"}]])
         campaign = self.run_campaign(mock.Mock(), cache)
         self.assertEqual((campaign.confirmed, [each.history.seed for each in campaign.unstable]), ([], [0]))
+
+
+class Prefixes(unittest.TestCase):
+    def test_a_prefix_is_skipped_if_two_groups_would_share_a_partition(self):
+        # Among the first twelve prefixes, Kafka gives "group" and "missing" one partition only with these two.
+        shared = [
+            number
+            for number in range(1, 13)
+            if offsets_partition(f"h{number:05}-group") == offsets_partition(f"h{number:05}-missing")
+        ]
+        self.assertEqual(shared, [6, 10])
+        self.assertFalse({"h00006-", "h00010-"} & set(itertools.islice(prefixes(), 12)))
 
 
 class Reduction(unittest.TestCase):

@@ -1,5 +1,6 @@
 """A cluster of Kafka or of Martlet nodes that is set up for histories."""
 
+import functools
 import itertools
 import threading
 import time
@@ -16,6 +17,10 @@ USERS = 100
 NODE_TIMEOUT, RESPONSE_TIMEOUT = 300, 60
 GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_TOPIC = "__consumer_offsets", "__transaction_state", "__share_group_state"
 INTERNAL_TOPICS = (GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_TOPIC)
+# The number of partitions of each internal topic on one node.
+INTERNAL_PARTITIONS = 3
+# The groups for which a transaction can commit offsets, without their prefix.
+TRANSACTIONAL_GROUPS = ("group", "other", "missing")
 HOUR_MS = 3_600_000
 # The timeout that an Expire step waits for.
 SHORT_TIMEOUT_MS = 100
@@ -93,11 +98,28 @@ def settings(profile):
 
     On three nodes, each internal topic has one partition. The coordinator of a name then does not depend on its prefix.
     """
-    partitions = 3 if profile.nodes == 1 else 1
+    partitions = INTERNAL_PARTITIONS if profile.nodes == 1 else 1
     own = dict(SETTINGS)
     for topic in "offsets.topic", "transaction.state.log", "share.coordinator.state.topic":
         own |= {f"{topic}.num.partitions": partitions, f"{topic}.replication.factor": profile.nodes}
     return own | {"transaction.state.log.min.isr": 1, "share.coordinator.state.topic.min.isr": 1}
+
+
+def offsets_partition(group):
+    """Returns a group's partition of the offsets topic on one node, which depends on Java's hash code of the name."""
+    code = functools.reduce(lambda code, character: (31 * code + ord(character)) % 2**32, group, 0)
+    return min(code, 2**32 - code) % INTERNAL_PARTITIONS
+
+
+def prefixes():
+    """Yields the name prefixes under which each of the `TRANSACTIONAL_GROUPS` has its own partition.
+
+    AddOffsetsToTxn adds a whole partition to the transaction. Without this selection, the prefix would decide whether
+    the transaction can also commit offsets for another group.
+    """
+    for prefix in (f"h{number:05}-" for number in range(1, 100_000)):
+        if len({offsets_partition(prefix + group) for group in TRANSACTIONAL_GROUPS}) == len(TRANSACTIONAL_GROUPS):
+            yield prefix
 
 
 class WaitExpired(Exception):
@@ -207,7 +229,7 @@ class Testbed:
     def __init__(self, cluster):
         self.cluster = cluster
         self.running = sorted(cluster.nodes)
-        self.prefixes = (f"h{number:05}-" for number in itertools.count(1))
+        self.prefixes = prefixes()
         self.admin = Admin(self)
         self.create_internal_topics()
         # Error responses contain the producer ID 0 as a default, so no history may own that ID.
