@@ -1,109 +1,165 @@
-"""Tests a rolling upgrade and rollback under load, followed by a feature upgrade.
+"""Tests a rolling upgrade and rollback under load, with a backup and a mirror, followed by a feature upgrade.
 
 MARTLET_PREVIOUS_BINARY is the build to upgrade from (`make upgrade-drill FROM=…` builds one). If it is unset, both
-builds are the same binary, and only metadata.version changes, from 4.2 to 4.3 at the end.
+builds are the same binary, and only metadata.version changes, from 4.2 to 4.3 at the end. The test then restarts the
+nodes only after that change, and the mirror's destination has one node.
 """
 
 import os
 import time
-import unittest
 
-from confluent_kafka import Consumer, TopicPartition
-
-from support.checker import Load, check
-from support.cluster import BINARY, Cluster, run
+from support.cluster import BINARY, run
+from support.storage.backups import LIMIT, cluster_settings
+from support.storage.mirrors import Mirror, MirrorTestCase, new_cluster, write
+from support.storage.tiering import TieredCluster
+from support.storage.upgrade_workload import COPIED_TOPICS, UpgradeWorkload, read_contents
 
 PREVIOUS = os.environ.get("MARTLET_PREVIOUS_BINARY", BINARY)
-PARTITIONS = 6
+HAS_TWO_BUILDS = PREVIOUS != BINARY
 OLD_LEVEL, NEW_RELEASE, NEW_LEVEL = "4.2-IV1", "4.3", "4.3-IV0"
+TOPICS = ",".join(COPIED_TOPICS)
 
 
-class Upgrade(unittest.TestCase):
+class Upgrade(MirrorTestCase):
     def setUp(self):
-        self.cluster = Cluster(3)
-        self.addCleanup(self.cluster.stop)
-        for node in self.cluster.nodes.values():
-            node.binary = PREVIOUS
-            run(
-                "storage",
-                "format",
-                "-t",
-                self.cluster.cluster_id,
-                "-c",
-                node.config,
-                "--release-version",
-                "4.2",
-                binary=PREVIOUS,
-            )
-            node.start()
-        for node in self.cluster.nodes.values():
-            node.wait_ready()
-        self.tool("topics", "--create", "--topic", "load", "--partitions", str(PARTITIONS))
+        super().setUp()
+        self.binary = PREVIOUS
+        bucket = os.path.join(self.scratch, "bucket")
+        os.mkdir(bucket)
+        replicated = {"transaction.state.log.replication.factor": 3, "transaction.state.log.min.isr": 2}
+        self.source = self.start(TieredCluster(3, f"file://{bucket}", **{**cluster_settings(3), **replicated}))
+        self.destination = self.start(new_cluster(1, nodes=3 if HAS_TWO_BUILDS else 1))
+        self.workload = UpgradeWorkload(self.source)
+        self.mirror = Mirror(self.source, self.destination, mirror_cut_interval_ms=1000)
+        self.mirror.binary = PREVIOUS
+        self.mirror.create().tool("--start", "--topics", TOPICS)
+        self.backup = self.start_backup(self.source, "--exclude", "expiring", interval_ms=1000)
 
-    def tool(self, name, *arguments, binary=BINARY):
-        return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments, binary=binary).stdout
+    def start(self, cluster):
+        self.enterContext(cluster)
+        for node in cluster.nodes.values():
+            node.binary = PREVIOUS
+            self.tool("storage", "format", "-t", cluster.cluster_id, "-c", node.config, "--release-version", "4.2")
+        self.start_restored(cluster)
+        return cluster
 
     def level(self):
-        (line,) = (line for line in self.tool("features", "describe").splitlines() if "metadata.version" in line)
+        lines = self.admin(self.source, "features", "describe").splitlines()
+        (line,) = (line for line in lines if "metadata.version" in line)
         return line.split("FinalizedVersionLevel:")[1].split()[0]
 
-    def wait_until(self, what, condition, limit=60):
-        deadline = time.monotonic() + limit
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, f"not within {limit} s: {what}")
-            time.sleep(0.1)
-
-    def is_in_sync(self):
-        return self.tool("topics", "--describe", "--under-replicated-partitions").strip() == ""
-
-    def consumer(self):
-        return Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "readers"})
-
-    def commit(self, offset):
-        consumer = self.consumer()
-        consumer.commit(offsets=[TopicPartition("load", 0, offset)], asynchronous=False)
-        consumer.close()
-
-    def committed(self):
-        consumer = self.consumer()
-        (found,) = consumer.committed([TopicPartition("load", 0)], timeout=30)
-        consumer.close()
-        return found.offset
-
-    def roll(self, binary, load, offset):
-        """Restarts every node with `binary`, the active controller last, and checks that committed offsets survive."""
-        self.commit(offset)
-        active = self.cluster.controller()
+    def roll(self, cluster, binary):
+        """Restarts every node with `binary`, the active controller last."""
+        active = self.until("the active controller", cluster.controller)
         began = time.monotonic()
-        for node in sorted(self.cluster.nodes.values(), key=lambda node: node.number == active):
+        if cluster is self.source:
+            self.workload.add_expiring_key()
+        for index, node in enumerate(sorted(cluster.nodes.values(), key=lambda node: node.number == active)):
             self.assertEqual(node.terminate(), 0, node.tail())
-            # Write several batches to each partition while the node is down.
-            load.wait_acknowledged(500)
+            self.workload.wait_for_progress()
+            if cluster is self.source:
+                self.workload.delete_key_and_fill_segment()
+                # The first node misses a tombstone, and must then rebuild its log from a leader of the other version.
+                if index == 0:
+                    self.workload.expire_tombstone()
             node.binary = binary
             node.start()
-            node.wait_ready()
-            self.wait_until(f"the full ISR with node {node.number}", self.is_in_sync)
-        load.wait_acknowledged(500)
-        self.assertEqual(self.committed(), offset)
-        print(f"longest gap between acknowledged writes: {load.longest_gap(began):.3f} s", flush=True)
+            node.wait_ready(LIMIT)
+            self.until(
+                f"the full ISR with node {node.number}",
+                lambda: not self.admin(cluster, "topics", "--describe", "--under-replicated-partitions").strip(),
+            )
+            if index == 0 and HAS_TWO_BUILDS:
+                self.check_mixed_cluster(cluster)
+        gap = self.workload.loads[-1].longest_gap(began)
+        print(f"longest gap between acknowledged writes: {gap:.3f} s", flush=True)
+
+    def check_mixed_cluster(self, cluster):
+        """Checks that the tools of both versions work with a cluster of both versions, and that the copies advance."""
+        for binary in (PREVIOUS, BINARY):
+            run("safe-to-stop", "--bootstrap-server", cluster.bootstrap, "--wait", binary=binary, timeout=2 * LIMIT)
+            self.mirror.binary = binary
+            self.wait_for_later_cut()
+        self.mirror.binary = self.binary
+        self.next_point()
+
+    def wait_for_later_cut(self):
+        earlier = self.until("a cut", lambda: self.mirror.cut("ledger"))
+        self.until("a later cut", lambda: (self.mirror.cut("ledger") or earlier) > earlier)
+
+    def install(self, binary):
+        """Replaces the binary of the source's nodes, then of the tools and the backup, and then of the destination."""
+        self.roll(self.source, binary)
+        self.assertIsNone(self.backup.poll(), "the backup has exited")
+        self.backup.terminate()
+        self.assertEqual(self.backup.wait(LIMIT), 0)
+        self.binary = self.mirror.binary = binary
+        self.backup = self.start_backup(self.source, "--exclude", "expiring", interval_ms=1000)
+        self.wait_for_later_cut()
+        self.roll(self.destination, binary)
+
+    def upgrade_features(self):
+        self.assertEqual(self.level(), OLD_LEVEL)
+        upgrade = "features", "upgrade", "--release-version", NEW_RELEASE
+        self.until(
+            "the report of every voter", lambda: self.source.tool(*upgrade, "--dry-run", check=False).returncode == 0
+        )
+        self.source.tool(*upgrade)
+        self.assertEqual(self.level(), NEW_LEVEL)
+
+    def assert_contents(self, cluster, expected, what):
+        found = read_contents(cluster)
+        self.assertEqual([name for name in expected if found[name] != expected[name]], [], f"{what} differs")
+
+    def check_restore(self, point, expected):
+        with new_cluster(2) as restored:
+            restored.nodes[1].binary = self.binary
+            self.restore(restored, "--time", point)
+            self.start_restored(restored)
+            self.assert_contents(restored, expected, f"the restore point of {point}")
+
+    def check_failover(self, expected):
+        """Fails over, checks the destination, and starts the mirror again."""
+        ends = {topic: [None] * partitions for topic, partitions in COPIED_TOPICS.items()}
+        for line in self.admin(self.source, "get-offsets", "--topic", "|".join(ends)).split():
+            topic, partition, end = line.split(":")
+            ends[topic][int(partition)] = int(end)
+        for topic in ends:
+            self.wait_for_cut(self.mirror, topic, ends[topic])
+        self.mirror.tool("--stop", "--topics", TOPICS)
+        self.assert_contents(self.destination, expected, "the mirror's destination")
+        self.assertIsNone(write(self.destination, "load", ["written after the failover"]))
+        self.mirror.tool("--start", "--topics", TOPICS, "--yes")
+
+    def check_all(self, earlier_point):
+        """Checks the source, the backup and the mirror. Returns a new restore point with its contents."""
+        contents = self.workload.check()
+        self.assertIn("agree", self.admin(self.source, "verify"))
+        point = self.next_point(), contents
+        self.assertEqual(len(self.listing()["chains"]), 1, "the backup has not continued its chain")
+        self.assertIn("is intact", self.tool("backup", "verify", "--from", self.url).stdout)
+        self.check_restore(*earlier_point)
+        self.check_restore(*point)
+        self.check_failover(contents)
+        records = sum(map(len, contents["load"]))
+        transactions = sum(bank.transfers for bank in self.workload.banks)
+        print(f"checked {records} records and {transactions} transactions with {self.binary}", flush=True)
+        return point
 
     def test_rolling_upgrade_and_rollback_under_load_lose_no_records(self):
-        load = Load(self.cluster.bootstrap, "load", PARTITIONS).start()
-        self.addCleanup(lambda: load.thread.is_alive() and load.abandon())
-        load.wait_acknowledged(1000)
-        for offset, binary in enumerate((BINARY, PREVIOUS, BINARY), start=1):
-            self.roll(binary, load, offset)
+        with self.workload.running():
+            self.workload.delete_key_and_fill_segment()
+        contents = self.workload.check()
+        point = self.next_point(), contents
+        for binary in (BINARY, PREVIOUS, BINARY) if HAS_TWO_BUILDS else ():
+            with self.workload.running():
+                self.install(binary)
             self.assertEqual(self.level(), OLD_LEVEL)
-        upgrade = "features", "--bootstrap-server", self.cluster.bootstrap, "upgrade", "--release-version", NEW_RELEASE
-        self.wait_until("the report of every voter", lambda: run(*upgrade, "--dry-run", check=False).returncode == 0)
-        run(*upgrade)
+            point = self.check_all(point)
+        with self.workload.running():
+            self.upgrade_features()
+            # Topic creation and node restarts must work at the new metadata.version.
+            self.source.create_topic("after")
+            self.install(BINARY)
         self.assertEqual(self.level(), NEW_LEVEL)
-        # Topic creation and node restarts must work at the new metadata.version.
-        self.tool("topics", "--create", "--topic", "after", "--partitions", "1")
-        self.roll(BINARY, load, offset=4)
-        self.assertEqual(self.level(), NEW_LEVEL)
-        load.stop()
-        self.assertEqual(load.failed, [])
-        counts = check(self.cluster.bootstrap, [load])
-        self.assertGreater(counts["acknowledged"], 8000)
-        self.assertIn("agree", self.tool("verify"))
+        self.check_all(point)

@@ -128,6 +128,9 @@ class Bank:
 
 
 class BackupTestCase(unittest.TestCase):
+    # The build of the tools and of the backup. The upgrade test replaces it with another build.
+    binary = BINARY
+
     def setUp(self):
         super().setUp()
         self.scratch = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-backup-"))
@@ -148,7 +151,7 @@ class BackupTestCase(unittest.TestCase):
         self.variables = CREDENTIALS
 
     def tool(self, *arguments, check=True):
-        return run(*arguments, check=check, timeout=2 * LIMIT, variables=self.variables)
+        return run(*arguments, check=check, timeout=2 * LIMIT, binary=self.binary, variables=self.variables)
 
     def until(self, what, condition):
         deadline = time.monotonic() + LIMIT
@@ -166,7 +169,10 @@ class BackupTestCase(unittest.TestCase):
         descriptor, log = tempfile.mkstemp(dir=self.scratch)
         arguments = ["--bootstrap-server", cluster.bootstrap, "--to", self.url, f"--interval-ms={interval_ms}", *more]
         process = subprocess.Popen(
-            [BINARY, "backup", "run", *arguments], stdout=descriptor, stderr=descriptor, env=os.environ | self.variables
+            [self.binary, "backup", "run", *arguments],
+            stdout=descriptor,
+            stderr=descriptor,
+            env=os.environ | self.variables,
         )
         os.close(descriptor)
         process.log = log

@@ -56,6 +56,9 @@ def delete_records(cluster, topic, offset, partition=0):
 class Mirror:
     """A mirror of `source` on `destination`, and the tool that manages that mirror."""
 
+    # The build of the tool. The upgrade test replaces it with another build.
+    binary = BINARY
+
     def __init__(self, source, destination, *flags, **properties):
         self.destination, self.name, self.flags = destination, next(NAMES), flags
         self.file = os.path.join(destination.directory, f"{self.name}.properties")
@@ -69,11 +72,11 @@ class Mirror:
         return ["cluster-mirrors", "--bootstrap-server", self.destination.bootstrap, "--mirror", self.name, *self.flags]
 
     def tool(self, *arguments, check=True):
-        return run(*self.command, *arguments, check=check, timeout=2 * LIMIT)
+        return run(*self.command, *arguments, check=check, timeout=2 * LIMIT, binary=self.binary)
 
     def spawn(self, *arguments):
         """Starts the tool. The standard output of the returned process also has the error messages."""
-        command = [BINARY, *self.command, *arguments]
+        command = [self.binary, *self.command, *arguments]
         return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def error_of(self, *arguments):
