@@ -400,17 +400,21 @@ differential: ## run generated histories on the Apache Kafka in KAFKA_HOME and o
 	  $(PYTEST) --capture=no --time-limit=14400 --binary=$(or $(BINARY),$(TESTED)) Tests/Interop/test_differential.py
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
-upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=commit to this build and back, under load
-	@test -n "$(FROM)" || { echo "FROM is required. Usage: make upgrade-drill FROM=COMMIT" >&2; exit 1; }
-	commit=$$(git rev-parse --verify --quiet '$(FROM)^{commit}') \
-	  || { echo "Commit $(FROM) was not found." >&2; exit 1; }; \
-	tree=$(abspath $(BUILD))/upgrade/$$commit; \
-	if [ ! -x $$tree/.build/release/martlet ]; then \
-	  mkdir -p $$tree; git archive $$commit | tar -x -C $$tree; \
-	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet --package-path $$tree; \
+upgrade-drill: $(if $(BINARY),,build) python ## run a rolling upgrade from FROM=commit to this build and back, under load; PREVIOUS_BINARY=path and BINARY=path skip compiling
+	@test -n "$(FROM)$(PREVIOUS_BINARY)" \
+	  || { echo "FROM or PREVIOUS_BINARY is required. Usage: make upgrade-drill FROM=COMMIT" >&2; exit 1; }
+	previous='$(abspath $(PREVIOUS_BINARY))'; \
+	if [ -z "$$previous" ]; then \
+	  commit=$$(git rev-parse --verify --quiet '$(FROM)^{commit}') \
+	    || { echo "Commit $(FROM) was not found." >&2; exit 1; }; \
+	  tree=$(abspath $(BUILD))/upgrade/$$commit; previous=$$tree/.build/release/martlet; \
+	  if [ ! -x $$previous ]; then \
+	    mkdir -p $$tree; git archive $$commit | tar -x -C $$tree; \
+	    $(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet --package-path $$tree; \
+	  fi; \
 	fi; \
-	MARTLET_PREVIOUS_BINARY=$$tree/.build/release/martlet \
-	  $(PYTEST) --capture=no --binary=$(BUILD)/release/martlet Tests/Integration/Cluster/test_upgrade.py
+	MARTLET_PREVIOUS_BINARY=$$previous \
+	  $(PYTEST) --capture=no --binary=$(or $(BINARY),$(BUILD)/release/martlet) Tests/Integration/Cluster/test_upgrade.py
 
 cluster: quick ## run three nodes in the foreground, starting at localhost:9092; Ctrl-C stops them
 	$(QUICK_BUILD)/martlet up
