@@ -30,8 +30,8 @@ struct RESTResponse {
         }
     }
 
-    /// Returns this response, unless it is a 404 without Iceberg's error body. Such a response may come from a proxy, so
-    /// it does not prove that a table is missing.
+    /// Returns this response, unless it is a 404 without Iceberg's error body. Such a response may come from a proxy,
+    /// so it does not prove that a table is missing.
     func rejectingForeignNotFound() throws(ConnectError) -> RESTResponse {
         guard status == 404, parsedBody?["error"]?.members == nil else { return self }
         throw malformed("has the status 404, but not the error body of an Iceberg catalog")

@@ -120,7 +120,7 @@ struct ProtobufReader {
             throw ConnectError(
                 .data, "A Protobuf time has a fraction of a microsecond.",
                 remedy:
-                    "Round the time in the producer. To keep only milliseconds, set exact.values=false on the converter."
+                    "Round the time. To keep only milliseconds, set exact.values=false on the converter."
             )
         }
         return Int64(exactly: seconds * 1_000_000 + nanoseconds / 1_000).map(Value.int64)
