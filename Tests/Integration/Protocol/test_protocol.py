@@ -758,13 +758,13 @@ class Protocol(unittest.TestCase):
         changes = (TOPIC, self.topic(), "", "1"), (BROKER, "1", "", "1")
         self.assertEqual(self.alter_configs(*changes), [(TOPIC, INVALID_CONFIG), (BROKER, NONE)])
 
-    def test_fetch_response_repeats_a_topic_to_keep_the_order_of_the_request(self):
+    def test_fetch_response_keeps_the_order_of_the_request_but_lists_an_unknown_topic_last(self):
         topic = self.topic(3)
         wanted = [(topic, [2]), ("missing", [0]), (topic, [0, 1])]
         topics = [{"Topic": name, "Partitions": [{"Partition": each} for each in numbers]} for name, numbers in wanted]
         entries = self.connect(1).call("Fetch", 12, Topics=topics)["Responses"]
         found = [(entry["Topic"], [each["PartitionIndex"] for each in entry["Partitions"]]) for entry in entries]
-        self.assertEqual(found, wanted)
+        self.assertEqual(found, [(topic, [2, 0, 1]), ("missing", [0])])
 
     def test_offset_fetch_lists_a_topic_with_an_error_last(self):
         connection = self.connect(1)
