@@ -1,19 +1,28 @@
-"""Three independent readers of Iceberg tables. They run in the test process, so that each is loaded only once.
+"""Three independent readers of Iceberg tables. Each test process loads a reader only once.
 
 Each reader takes a PyIceberg table, and opens the same metadata file itself. A condition is a pair of a top-level field
 and a value. It selects the rows that have this value, or the rows that have a null if the value is None.
 """
 
+import atexit
 import functools
 import importlib.resources
+import os
+import pickle
+import select
+import subprocess
+import sys
+import warnings
 
-import chdb.session
 import duckdb
 from pyiceberg.expressions import AlwaysTrue, EqualTo, IsNull
 
+from support import ROOT
 from support.storage.object_store import ACCESS_KEY, SECRET_KEY
 
 REGION = "us-east-1"
+CHDB_PROGRAM = os.path.join(ROOT, "Tests", "Integration", "Programs", "chdb_sql.py")
+CHDB_TIMEOUT_SECONDS, CHDB_ATTEMPTS = 30, 3
 
 
 def s3_properties(endpoint):
@@ -94,14 +103,36 @@ class DuckDB(Reader):
 
 
 class ChDB(Reader):
-    """The embedded database of the package chdb."""
+    """The embedded database of the package chdb. It runs in a child process, because a query on S3 can hang in it."""
 
     # chDB reads a null struct, list or map as an empty one.
     has_null_containers = False
 
     def __init__(self):
-        self.session = chdb.session.Session()
-        self.session.query("SET max_threads = 1, output_format_arrow_string_as_string = 0, session_timezone = 'UTC'")
+        self.start()
+        atexit.register(self.stop)
+
+    def start(self):
+        self.process = subprocess.Popen([sys.executable, CHDB_PROGRAM], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def stop(self):
+        self.process.kill()
+        self.process.communicate()
+
+    def execute(self, sql):
+        """Returns the rows of a query. Only a query that does not end is repeated, in a new process."""
+        for _ in range(CHDB_ATTEMPTS):
+            pickle.dump(sql, self.process.stdin)
+            self.process.stdin.flush()
+            if select.select([self.process.stdout], [], [], CHDB_TIMEOUT_SECONDS)[0]:
+                result = pickle.load(self.process.stdout)
+                if isinstance(result, Exception):
+                    raise result
+                return result
+            warnings.warn(f"chDB did not finish a query within {CHDB_TIMEOUT_SECONDS} seconds.", stacklevel=1)
+            self.stop()
+            self.start()
+        raise TimeoutError(f"chDB did not finish this query in {CHDB_ATTEMPTS} attempts: {sql}")
 
     def query(self, table, columns, clause=""):
         location = table.location()
@@ -111,7 +142,7 @@ class ChDB(Reader):
             source = f"icebergS3('{url}', '{ACCESS_KEY}', '{SECRET_KEY}', {settings})"
         else:
             source = f"icebergLocal('{local_path(location)}/', {settings})"
-        return self.session.query(f"SELECT {columns} FROM {source} {clause}", "ArrowTable").to_pylist()
+        return self.execute(f"SELECT {columns} FROM {source} {clause}")
 
     @staticmethod
     def literal(kind, value):
