@@ -148,3 +148,13 @@ class IdleTables(IcebergTestCase):
         self.wait(lambda: hint.read_text() != "2", "the repair of the hint")
         self.wait(lambda: len(data_files(self.table())) < 8, "the compaction")
         self.assert_rows(numbered(range(8)))
+
+    def test_a_task_that_stops_repairs_a_stale_hint(self):
+        self.use(self.path)
+        self.create_topic()
+        self.sink(NO_MAINTENANCE)
+        for number in range(3):
+            self.commit(numbered([number]))
+        (pathlib.Path(local_path(self.table().location())) / "metadata" / "version-hint.text").write_text("2")
+        self.stop_sink()
+        self.assert_rows(numbered(range(3)))

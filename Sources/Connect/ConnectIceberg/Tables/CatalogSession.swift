@@ -13,6 +13,8 @@ final class CatalogSession {
 
     let catalog: any Catalog
     let environment: TableEnvironment
+    /// The table of the latest `reload`, which precedes every commit.
+    private(set) var lastReloaded: TableIdentifier?
     private let context: any PluginContext
     private var lastConflict: ConnectError?
 
@@ -33,6 +35,7 @@ final class CatalogSession {
 
     /// Loads a table that existed before.
     func reload(_ name: TableIdentifier) throws(ConnectError) -> LoadedTable {
+        lastReloaded = name
         guard let table = try catalog.loadTable(name) else {
             throw SinkStop.tableDropped(name).error
         }

@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectorKit
+internal import IcebergCatalog
 internal import IcebergCore
 internal import IcebergFormat
 internal import IcebergRecords
@@ -13,6 +14,7 @@ internal import Model
 final class IcebergSinkTask: SinkTask {
     /// The time for the commits before a stop or a rebalance. By default, the worker abandons a task after 5 seconds.
     private static let finalCommitTimeMax = Duration.seconds(3)
+    private static let finalLoadTimeMax = Duration.seconds(1)
     private static let statusInterval = Duration.milliseconds(500)
     /// The number of tables with a batch at which the task commits early.
     private static let batchesMax = SinkTables.countMax / 2
@@ -103,7 +105,21 @@ final class IcebergSinkTask: SinkTask {
         reportStatus()
     }
 
-    func stop() {}
+    /// Repairs the version hint of the path catalog. The stop may have interrupted a commit before it wrote the hint,
+    /// or after it wrote an outdated hint, and no task may load the table again.
+    func stop() {
+        let settings = services.settings
+        guard settings.catalog.isPathCatalog, let name = services.session.lastReloaded else {
+            return
+        }
+        do {
+            try TimeLimitedContext.run(for: Self.finalLoadTimeMax, basedOn: context) {
+                _ = try CatalogSession(settings: settings, context: $0).catalog.loadTable(name)
+            }
+        } catch {
+            context.log.warn("versionHintNotChecked", ["table": name, "cause": "\(error)"])
+        }
+    }
 
     // MARK: Starts and rewinds
 
