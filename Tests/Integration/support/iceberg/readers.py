@@ -121,6 +121,10 @@ class ChDB(Reader):
 
     def execute(self, sql):
         """Returns the rows of a query. Only a query that does not end is repeated, in a new process."""
+        # The test runner ends all child processes after each test class.
+        if self.process.poll() is not None:
+            self.stop()
+            self.start()
         for _ in range(CHDB_ATTEMPTS):
             pickle.dump(sql, self.process.stdin)
             self.process.stdin.flush()
