@@ -155,6 +155,9 @@ class IdleTables(IcebergTestCase):
         self.sink(NO_MAINTENANCE)
         for number in range(3):
             self.commit(numbered([number]))
-        (pathlib.Path(local_path(self.table().location())) / "metadata" / "version-hint.text").write_text("2")
+        hint = pathlib.Path(local_path(self.table().location())) / "metadata" / "version-hint.text"
+        hint.write_text("2")
         self.stop_sink()
+        # The status omits a task as soon as the task begins to stop.
+        self.wait(lambda: hint.read_text() != "2", "the repair of the hint")
         self.assert_rows(numbered(range(3)))
