@@ -105,8 +105,8 @@ final class IcebergSinkTask: SinkTask {
         reportStatus()
     }
 
-    /// Repairs the version hint of the path catalog. The stop may have interrupted a commit before it wrote the hint,
-    /// or after it wrote an outdated hint, and no task may load the table again.
+    /// Repairs the version hint of the path catalog, because the stop may have interrupted a commit and left the hint
+    /// stale. A stale hint would otherwise remain until the connector runs again.
     func stop() {
         let settings = services.settings
         guard settings.catalog.isPathCatalog, let name = services.session.lastReloaded else {

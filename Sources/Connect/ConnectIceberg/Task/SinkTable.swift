@@ -180,7 +180,7 @@ final class SinkTable {
 
     /// Sends a change of the schema once, unless another writer has changed the schema. The table must have no batch.
     ///
-    /// - Throws: An error of the kind `data` if the table has no room for the schema.
+    /// - Throws: An error of the kind `data` if the new schema would exceed the size limit of all schemas.
     func evolve(by evolution: Evolution) throws {
         let table = try reload(in: services.session)
         guard shape.convertsRecords(like: evolution.base) else { return }
@@ -194,8 +194,8 @@ final class SinkTable {
                 "The record needs a new schema, but the schemas of the table \(name) would then exceed "
                     + "\(Self.schemasBytesMax) bytes.",
                 remedy:
-                    "Store objects with many different names as maps, for example with JsonToMapTransform. To make "
-                    + "room, remove unused schemas with another engine.")
+                    "Store objects with many different names as maps, for example with JsonToMapTransform. To allow "
+                    + "a new schema, remove unused schemas with another engine.")
         }
         let commit = TableCommit(
             requirements: [

@@ -153,7 +153,7 @@ extension Partition {
     /// True for an *outdated leader*: a replica that has missed a compaction, and was elected before its rebuild ended.
     package var isOutdatedLeader: Bool { log.needsRebuild && leader != nil }
 
-    /// The ISR members to which an outdated leader may hand over. A Kafka replica cannot tell whether it is outdated.
+    /// The ISR members to which an outdated leader may hand over. Kafka replicas do not detect a missed compaction.
     package var possibleSuccessors: [BrokerID] {
         assigned.inSyncReplicas.filter {
             $0 != context.nodeID && context.image.broker($0)?.isMartlet != false

@@ -63,7 +63,7 @@ class PathCatalog:
 
 
 class Version3Catalog(SqlCatalog):
-    """PyIceberg validates and applies the updates to a table of version 3, but refuses to serialize the result."""
+    """PyIceberg validates and applies the updates to a table of version 3, but cannot serialize the result."""
 
     @staticmethod
     def _write_metadata(metadata, io, metadata_path):
