@@ -34,8 +34,10 @@ extension KTable {
         named: String?
     ) -> KTable {
         let name = named ?? graph.name("KTABLE-SUPPRESS-")
+        let isLogged = if case .enabled = buffer.changelog { true } else { false }
         let suppression = Suppression(
-            storeName: named.map { $0 + "-store" } ?? graph.storeName("KTABLE-SUPPRESS-"),
+            storeName: named.map { $0 + "-store" }
+                ?? graph.storeName("KTABLE-SUPPRESS-", needsExplicitName: isLogged),
             buffer: buffer, delay: delay, windowEnd: windowEnd, serdes: serdes)
         graph.require(!node.isVersioned, "\(name) cannot suppress a versioned table.")
         graph.require(

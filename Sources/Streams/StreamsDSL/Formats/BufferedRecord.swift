@@ -26,16 +26,16 @@ struct BufferedRecord {
         Serde(
             serialize: { record, _ in record.encoded },
             deserialize: { bytes, _ in
-                guard let record = decode(bytes) else {
-                    throw SerializationError(
-                        "The buffered record is corrupt, or was written by Kafka Streams before version 2.7."
-                    )
-                }
+                guard let record = decode(bytes) else { throw corruption }
                 return record
             })
     }
 
-    private var encoded: [UInt8] {
+    private static var corruption: SerializationError {
+        SerializationError("The buffered record is corrupt, or has an unknown version.")
+    }
+
+    var encoded: [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(estimatedSize + 24)
         bytes.append(int64: context.timestamp)
@@ -93,5 +93,79 @@ struct BufferedRecord {
                 RecordHeader(key: String(decoding: key, as: UTF8.self), value: value))
         }
         return context
+    }
+}
+
+/// The layouts in the changelog of a suppression buffer (Kafka's
+/// `TimeOrderedKeyValueBufferChangelogDeserializationHelper`). The header `v` of a changelog record has the version.
+///
+/// - Version 0, without the header: `buffer time ‖ old ‖ new`.
+/// - Version 1: `buffer time ‖ record context ‖ change`, where the change is a length-prefixed `old ‖ new`.
+/// - Version 2: `record context ‖ change ‖ prior ‖ buffer time`.
+/// - Version 3: the current layout.
+extension BufferedRecord {
+    /// The headers of a changelog record in the current layout.
+    static var changelogHeaders: [RecordHeader] { [RecordHeader(key: "v", value: [3])] }
+
+    /// Decodes the value of a changelog record in any layout. Versions 0 and 1 have no prior value, so the old value
+    /// takes its place.
+    init(changelogValue bytes: [UInt8], timestamp: Int64, headers: [RecordHeader]) throws {
+        let decoded: BufferedRecord?
+        if let header = headers.last(where: { $0.key == "v" }) {
+            switch header.value ?? [] {
+            case [1]: decoded = Self.decodeVersion1(bytes)
+            // Kafka 2.4.0, 2.4.1 and 2.5.0 wrote the layout of version 3 with the header of version 2.
+            case [2]: decoded = Self.decodeVersion2(bytes) ?? Self.decode(bytes)
+            case [3]: decoded = Self.decode(bytes)
+            default: decoded = nil
+            }
+        } else {
+            decoded = Self.decodeVersion0(
+                bytes, RecordContext(timestamp: timestamp, headers: headers))
+        }
+        guard let decoded else { throw Self.corruption }
+        self = decoded
+    }
+
+    private static func decodeVersion0(_ bytes: [UInt8], _ context: RecordContext)
+        -> BufferedRecord?
+    {
+        var reader = BigEndianReader(bytes)
+        guard let time = reader.int64(), let change = reader.bytes(count: reader.remaining) else {
+            return nil
+        }
+        return decodeChange(change, context, bufferTime: time)
+    }
+
+    private static func decodeVersion1(_ bytes: [UInt8]) -> BufferedRecord? {
+        var reader = BigEndianReader(bytes)
+        guard let time = reader.int64(), let context = decodeContext(&reader),
+            case let change?? = reader.readLengthPrefixedBytes(), reader.remaining == 0
+        else { return nil }
+        return decodeChange(change, context, bufferTime: time)
+    }
+
+    private static func decodeVersion2(_ bytes: [UInt8]) -> BufferedRecord? {
+        var reader = BigEndianReader(bytes)
+        guard let context = decodeContext(&reader),
+            case let change?? = reader.readLengthPrefixedBytes(),
+            let prior = reader.readLengthPrefixedBytes(), let time = reader.int64(),
+            reader.remaining == 0
+        else { return nil }
+        var record = decodeChange(change, context, bufferTime: time)
+        record?.prior = prior
+        return record
+    }
+
+    private static func decodeChange(_ bytes: [UInt8], _ context: RecordContext, bufferTime: Int64)
+        -> BufferedRecord?
+    {
+        var reader = BigEndianReader(bytes)
+        guard let old = reader.readLengthPrefixedBytes(),
+            let new = reader.readLengthPrefixedBytes(),
+            reader.remaining == 0
+        else { return nil }
+        return BufferedRecord(
+            context: context, prior: old, old: old, new: new, bufferTime: bufferTime)
     }
 }

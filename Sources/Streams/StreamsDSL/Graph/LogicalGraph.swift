@@ -13,6 +13,8 @@ final class LogicalGraph {
     /// The partition counts that the user set for repartition topics. The key is the name of the source node.
     var explicitPartitions: [String: Int32] = [:]
     private var generatedNames: [String] = []
+    /// The generated names of stores, including the stores that the topology does not create.
+    private var generatedStoreNames: [String] = []
     private var nextNumber = 0
     private var nextPriority = 0
     private var firstError: TopologyError?
@@ -29,13 +31,14 @@ final class LogicalGraph {
     /// Returns `given` plus `suffix`, or a generated name if `given` is nil. The name counter advances in both cases.
     @discardableResult
     func name(_ prefix: String, given: String? = nil, suffix: String = "") -> String {
+        let generated = numbered(prefix)
+        return given.map { $0 + suffix } ?? registerGeneratedName(generated)
+    }
+
+    private func numbered(_ prefix: String) -> String {
         let digits = String(nextNumber)
         nextNumber += 1
-        guard let given else {
-            return registerGeneratedName(
-                prefix + String(repeating: "0", count: max(10 - digits.count, 0)) + digits)
-        }
-        return given + suffix
+        return prefix + String(repeating: "0", count: max(10 - digits.count, 0)) + digits
     }
 
     /// Records that `name` contains the counter, and returns `name`.
@@ -44,8 +47,16 @@ final class LogicalGraph {
         return name
     }
 
+    /// Returns a generated name for a store. As in Kafka, `requiresExplicitNames` rejects that name even if the
+    /// topology does not create the store, because a later operator could make the store necessary.
+    ///
+    /// - Parameter needsExplicitName: False if the store keeps no state across a restart.
     @discardableResult
-    func storeName(_ prefix: String) -> String { name(prefix + "STATE-STORE-") }
+    func storeName(_ prefix: String, needsExplicitName: Bool = true) -> String {
+        let name = numbered(prefix + "STATE-STORE-")
+        if needsExplicitName { generatedStoreNames.append(name) }
+        return name
+    }
 
     // MARK: Construction
 
@@ -114,7 +125,8 @@ final class LogicalGraph {
     }
 
     private func checkNamesAreExplicit(in topology: Topology) throws {
-        let unnamed = topology.stateNames.filter { generatedNames.contains(where: $0.hasPrefix) }
+        let derived = topology.stateNames.filter { generatedNames.contains(where: $0.hasPrefix) }
+        let unnamed = Set(generatedStoreNames + derived).sorted()
         guard unnamed.isEmpty else {
             throw TopologyError(
                 "requiresExplicitNames is set, but these stores and repartition topics have generated names: "

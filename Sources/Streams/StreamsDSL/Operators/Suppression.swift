@@ -8,7 +8,7 @@ import StreamsCore
 final class SuppressionState {
     private(set) var count = 0
     private(set) var bytes = 0
-    private let store: KeyValueStore<[UInt8], BufferedRecord>
+    private let store: KeyValueStore<[UInt8], [UInt8]>
     /// The changes since the last commit. A nil value represents a removal.
     private var changes: [[UInt8]: BufferedRecord?] = [:]
     private let order = OrderedByteMap<(time: Int64, key: [UInt8])>()
@@ -16,7 +16,7 @@ final class SuppressionState {
     private(set) var earliestTime = Int64.max
 
     static func storeDefinition(_ name: String, changelog: Changelog) -> any AnyStoreDefinition {
-        Stores.keyValue(name, key: .bytes, value: BufferedRecord.serde).inMemory().withHeaders()
+        Stores.keyValue(name, key: .bytes, value: .bytes).inMemory().withHeaders()
             .with(changelog)
     }
 
@@ -27,13 +27,23 @@ final class SuppressionState {
 
     private init(_ name: String, context: ProcessingContext) throws {
         store = try context.store(named: name)
-        try store.all().forEach { addToTimeIndex($0.value, for: $0.key) }
+        try store.all().forEach { stored in
+            let entry = try BufferedRecord(
+                changelogValue: stored.value, timestamp: stored.timestamp, headers: stored.headers)
+            addToTimeIndex(entry, for: stored.key)
+        }
         context.beforeCommit(writeChanges)
     }
 
     var firstKey: [UInt8]? { order.first?.value.key }
 
-    func entry(for key: [UInt8]) throws -> BufferedRecord? { try changes[key] ?? store.get(key) }
+    func entry(for key: [UInt8]) throws -> BufferedRecord? {
+        try changes[key]
+            ?? store.getTimestamped(key).map {
+                try BufferedRecord(
+                    changelogValue: $0.value, timestamp: $0.timestamp, headers: $0.headers)
+            }
+    }
 
     /// Buffers an entry. If the key is already buffered, the new entry keeps the existing buffer time and prior value.
     func put(_ entry: BufferedRecord, for key: [UInt8]) throws {
@@ -63,9 +73,8 @@ final class SuppressionState {
     }
 
     private func writeChanges() throws {
-        let version = [RecordHeader(key: "v", value: [3])]
         for (key, entry) in changes.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
-            try store.put(key, entry, headers: version)
+            try store.put(key, entry?.encoded, headers: BufferedRecord.changelogHeaders)
         }
         changes.removeAll()
     }

@@ -31,7 +31,7 @@ import Testing
             ("KSTREAM-REPARTITION-", { stream, _, name in stream.repartition(named: name) }),
             (
                 "KSTREAM-TOTABLE-",
-                { stream, _, name in stream.selectKey { $1 }.toTable(named: name) }
+                { stream, _, name in stream.selectKey { $1 }.toTable(as: "table", named: name) }
             ),
             (
                 "KSTREAM-KEY-SELECT-",
@@ -58,7 +58,9 @@ import Testing
             (
                 "KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-",
                 { _, table, name in
-                    table.join(foreign: table, on: { $1 }, with: TableJoined(name: name)) {
+                    table.join(
+                        foreign: table, on: { $1 }, with: TableJoined(name: name), as: "joined"
+                    ) {
                         _, a, _ in a
                     }
                 }
@@ -68,6 +70,20 @@ import Testing
             #expect(buildError { define($0, $1, nil) }?.contains(generated) == true, "\(generated)")
             #expect(buildError { define($0, $1, "named") } == nil, "\(generated)")
         }
+    }
+
+    @Test func `a table without a store name is rejected although it creates no store`() {
+        let error = buildError { stream, _ in stream.toTable(named: "named") }
+        #expect(error?.contains("KSTREAM-TOTABLE-STATE-STORE-") == true)
+        #expect(buildError { stream, _ in stream.toTable(as: "table") } == nil)
+    }
+
+    @Test func `a suppression without a changelog needs no name`() {
+        let buffer = SuppressionBuffer(changelog: .disabled)
+        let error = buildError { stream, _ in
+            stream.toTable(as: "table").suppress(for: .seconds(1), buffer: buffer)
+        }
+        #expect(error == nil)
     }
 
     @Test func `a store may keep a formerly generated name as its explicit name`() {

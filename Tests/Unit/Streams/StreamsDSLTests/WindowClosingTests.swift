@@ -89,7 +89,8 @@ import Testing
                 for record in changelog where record.topic == store.descriptor.changelogTopic {
                     try store.restore(
                         ChangelogRecord(
-                            key: record.key ?? [], value: record.value, timestamp: record.timestamp)
+                            key: record.key ?? [], value: record.value, timestamp: record.timestamp,
+                            headers: record.headers)
                     )
                 }
             }
