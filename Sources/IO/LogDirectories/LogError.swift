@@ -81,8 +81,8 @@ extension LogError: CustomStringConvertible {
         case .file(let error): error.description
         case .corruptFile(let path, let reason): "\(path): \(reason)"
         case .oldFormat(let path):
-            "\(path) uses message format v0 or v1 (before Kafka 0.11), which is not supported. The log stays "
-                + "offline and its files are unchanged"
+            "\(path) uses message format v0 or v1 (before Kafka 0.11). The log stays offline and unchanged. "
+                + "Stop the node, and run `martlet storage convert-message-format`"
         case .midLogCorruption(let midLogCorruption):
             "\(midLogCorruption.path) is corrupt at byte \(midLogCorruption.position), and valid records follow"
         case .missingRecords(let offsets):

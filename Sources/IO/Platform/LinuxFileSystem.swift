@@ -90,6 +90,15 @@ public final class LinuxFileSystem: FileSystem {
         )
     }
 
+    /// Gives the file at `path` the modification time of the file at `source`.
+    package func copyModificationTime(from source: String, to path: String) throws(FileError) {
+        var original = stat()
+        guard unsafe stat(source, &original) == 0 else { throw lastError("stat", source) }
+        guard unsafe utimensat(AT_FDCWD, path, [original.st_atim, original.st_mtim], 0) == 0 else {
+            throw lastError("utimensat", path)
+        }
+    }
+
     public func freeBytes(at path: String) throws(FileError) -> Int64 {
         let result = unsafe martlet_free_bytes(path)
         return Int64(try checked(result, "statvfs", path))

@@ -16,13 +16,15 @@ enum PartitionCompatibilityScan {
     /// Returns a message with the first problem and its remedy, or nil if there is none.
     static func run(in directory: String, on fileSystem: any FileSystem) throws(LogError) -> String?
     {
+        let legacy = try LegacyMessageDetector.partitions(in: directory, on: fileSystem)
+        let legacyPaths = Set(legacy.map { PathName.join(directory, $0) })
         for (partition, path) in try LogDirectory.logs(in: directory, on: fileSystem) {
-            let log = try ReadOnlyLog(in: path, on: fileSystem)
-            if try log.usesLegacyFormat() {
+            if legacyPaths.contains(path) {
                 return "\(path) uses message format v0 or v1 (before Kafka 0.11), which Martlet "
-                    + "cannot read. Start Kafka on this node again, and delete the old records or "
-                    + "copy them to a new topic first."
+                    + "does not serve. Run `martlet storage convert-message-format` with this node's "
+                    + "server.properties, and start the node again."
             }
+            let log = try ReadOnlyLog(in: path, on: fileSystem)
             guard InternalTopics.contains(partition.topic),
                 let record = try firstUnsupportedRecord(in: log, of: partition.topic)
             else { continue }

@@ -17,6 +17,10 @@ RUN_ELSEWHERE = {
     "martlet doctor --config FILE": (f"Remedies/{CONFIGURATION_TESTS}", '"doctor", "--json", "--config"'),
     "martlet verify": ("Tools/test_tools.py", 'self.tool("verify"'),
     "martlet storage replay-journal": ("Storage/test_power_loss.py", 'run("storage", "replay-journal"'),
+    "martlet storage convert-message-format -c FILE": (
+        "Storage/test_message_format_conversion.py",
+        'run("storage", "convert-message-format"',
+    ),
     "martlet features upgrade --release-version": (
         "Storage/test_kafka_directories.py",
         '"upgrade", "--release-version"',

@@ -47,9 +47,13 @@ extension Remedy {
     package static let migrateWhenHealthy = keepingData(
         "run martlet doctor, and start the migration when the cluster is healthy")
 
+    private static let convertMessageFormat = keepingData(
+        "convert the records on each broker, after you stop Kafka and before you start Martlet",
+        run: "martlet storage convert-message-format -c FILE")
+
     package static let forOldMessageFormats = [
-        keepingData(
-            "copy the topic to a new topic, or wait until retention has removed these records"),
+        convertMessageFormat,
+        keepingData("wait until retention has removed these records"),
         discarding(
             "the records in the old formats", "remove these records with kafka-delete-records.sh"),
     ]

@@ -143,7 +143,7 @@ enum MigrationChecks {
 
     static func oldMessageFormat(in place: String) -> HealthFinding {
         HealthFinding(
-            .error, "message-format", "Martlet cannot read message formats v0 and v1.",
+            .error, "message-format", "Martlet does not serve message formats v0 and v1.",
             evidence: "records from before Kafka 0.11 are in \(place)",
             remedies: Remedy.forOldMessageFormats)
     }

@@ -18,7 +18,7 @@ package enum StorageTool: Tool {
         "Format or inspect the log directories of a node, or recover the quorum."
     package static let synopsis =
         "(info | format | version-mapping | feature-dependencies | random-uuid | recover-quorum "
-        + "| accept-loss | replay-journal)"
+        + "| accept-loss | replay-journal | convert-message-format)"
     package static let maxPositionals = 1
     package static let lastValueWins = true
     package static let helpExitCode: Int32 = ExitCode.success
@@ -48,9 +48,23 @@ package enum StorageTool: Tool {
             Flag(
                 "add-scram", .values("mechanism=[name=...,password=...]"),
                 "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
-            Flag("yes", "With recover-quorum or accept-loss: confirm the change.").restricted(
-                to: "recover-quorum", "accept-loss"),
-        ] + RecoverQuorumCommand.flags + AcceptLossCommand.flags + ReplayJournalCommand.flags
+            Flag(
+                "yes",
+                "With recover-quorum, accept-loss or convert-message-format: confirm the change."
+            )
+            .restricted(to: "recover-quorum", "accept-loss", "convert-message-format"),
+            Flag(
+                "dry-run",
+                "With recover-quorum or convert-message-format: show the effect, and change nothing."
+            )
+            .restricted(to: "recover-quorum", "convert-message-format"),
+            Flag(
+                "partition", .values("topic-number"),
+                "With accept-loss: the partition, such as orders-0. With convert-message-format: convert only "
+                    + "this partition, which is repeatable."
+            )
+            .restricted(to: "accept-loss", "convert-message-format"),
+        ] + RecoverQuorumCommand.flags + ReplayJournalCommand.flags
 
     package static func run(
         _ arguments: Arguments, on host: ToolContext
@@ -75,6 +89,10 @@ package enum StorageTool: Tool {
             ).run()
         case "replay-journal":
             return try ReplayJournalCommand(
+                node: try nodeConfiguration(arguments, host), arguments: arguments, host: host
+            ).run()
+        case "convert-message-format":
+            return try ConvertMessageFormatCommand(
                 node: try nodeConfiguration(arguments, host), arguments: arguments, host: host
             ).run()
         case "version-mapping":

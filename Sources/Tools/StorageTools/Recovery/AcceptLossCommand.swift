@@ -9,15 +9,6 @@ internal import ToolKit
 /// The `storage accept-loss` command, which accepts the permanent loss of the missing and corrupt records of one
 /// replica on a stopped node, so that consumers can read past those records (docs/design/storage.md).
 struct AcceptLossCommand {
-    /// The flags of the `storage` tool that only this command accepts.
-    static let flags = [
-        Flag(
-            "partition", .values("topic-number"),
-            "With accept-loss: the partition, such as orders-0."
-        )
-        .restricted(to: "accept-loss")
-    ]
-
     let node: NodeConfiguration
     let arguments: Arguments
     let host: ToolContext

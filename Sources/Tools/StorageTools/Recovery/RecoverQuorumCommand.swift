@@ -16,8 +16,6 @@ internal import ToolKit
 struct RecoverQuorumCommand {
     /// The flags of the `storage` tool that only this command accepts.
     static let flags = [
-        Flag("dry-run", "With recover-quorum: show what may be lost, and change nothing."),
-
         Flag(
             "allow-data-loss",
             "With recover-quorum: accept a metadata log that is corrupt or whose end is missing."),

@@ -29,7 +29,7 @@ struct ReplayJournalCommand {
         var outcomes: [String: OfflineHandOver.Outcome] = [:]
         for path in node.logDirectories {
             do throws(LogError) {
-                let id = try directoryID(of: path)
+                let id = try node.directoryID(of: path, on: host.fileSystem)
                 directories.append((try LogDirectory(path, on: host.fileSystem), id))
             } catch .file(let cause) where cause.kind == .locked {
                 throw .failed(
@@ -65,18 +65,21 @@ struct ReplayJournalCommand {
             return LogDirectory.errorMessage(for: error, at: path)
         }
     }
+}
 
+extension NodeConfiguration {
     /// Returns the ID of a log directory. Throws if the directory does not belong to the configured node.
-    private func directoryID(of path: String) throws(LogError) -> DirectoryID {
+    func directoryID(of path: String, on fileSystem: any FileSystem) throws(LogError) -> DirectoryID
+    {
         let file = PathName.join(path, MetaProperties.fileName)
-        guard let found = try MetaProperties.read(in: path, on: host.fileSystem) else {
+        guard let found = try MetaProperties.read(in: path, on: fileSystem) else {
             throw .file(
                 FileError(
                     .failed, operation: "open", path: file,
                     reason: "the file is missing, so the disk is not mounted or not formatted"))
         }
         if let mismatch = found.mismatch(
-            clusterID: found.clusterID ?? "", nodeID: node.nodeID, in: path)
+            clusterID: found.clusterID ?? "", nodeID: nodeID, in: path)
         {
             throw .corruptFile(path: file, reason: mismatch)
         }
