@@ -18,7 +18,7 @@ struct TableShape {
         properties = table.properties.merging(writeProperties) { _, configured in configured }
     }
 
-    private var nameMapping: String? { properties["schema.name-mapping.default"] }
+    private var nameMapping: String? { properties[NameMapping.property] }
 
     func convertsRecords(like other: TableShape) -> Bool {
         schema.id == other.schema.id && lastColumnID == other.lastColumnID

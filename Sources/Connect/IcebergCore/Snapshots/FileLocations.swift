@@ -60,9 +60,7 @@ package struct FileLocations: Sendable {
             return nil
         }
         let text = location.utf8.dropLast(suffix.utf8.count).suffix(Self.uuidTextLength)
-        let digits = String(decoding: text.filter { $0 != UInt8(ascii: "-") }, as: UTF8.self)
-        guard digits.utf8.count == 32, let bits = UInt128(digits, radix: 16) else { return nil }
-        let id = UUID(high: UInt64(bits >> 64), low: UInt64(truncatingIfNeeded: bits))
+        guard let id = UUID(hyphenated: text) else { return nil }
         return marked(id) == id ? id : nil
     }
 

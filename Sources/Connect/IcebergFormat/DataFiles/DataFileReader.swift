@@ -3,8 +3,6 @@ internal import TextFormats
 
 /// The columns to read from the data files of a table, with the rules for files that were written with other schemas.
 package struct DataFileProjection: Sendable {
-    private static let nameMappingProperty = "schema.name-mapping.default"
-
     let fields: [ParquetField]
     private(set) var defaults: [Int32: ParquetValue] = [:]
     private(set) var nameMapping: [ParquetNameMapping]?
@@ -19,15 +17,7 @@ package struct DataFileProjection: Sendable {
             }
             defaults[Int32(clamping: field.id)] = value
         }
-        guard let text = properties[Self.nameMappingProperty] else { return }
-        let json: JSONValue
-        do { json = try JSONValue(parsing: text) } catch {
-            throw IcebergError("The table property \(Self.nameMappingProperty) is \(error).")
-        }
-        guard let entries = json.array else {
-            throw IcebergError("The table property \(Self.nameMappingProperty) is not an array.")
-        }
-        nameMapping = try entries.map(Self.nameMapping(of:))
+        nameMapping = try NameMapping(parsing: properties[NameMapping.property]).fields
     }
 
     /// Projects the key columns for `DataFileReader.scanKeys`. A key has its values in the order of `keyFieldIDs`.
@@ -55,13 +45,6 @@ package struct DataFileProjection: Sendable {
             return field
         }
         return nil
-    }
-
-    private static func nameMapping(of json: JSONValue) throws(IcebergError) -> ParquetNameMapping {
-        ParquetNameMapping(
-            names: try json.required("names", \.array).compactMap(\.string),
-            id: try json.optional("field-id", \.asInt).map { Int32($0) },
-            children: try (json.optional("fields", \.array) ?? []).map(nameMapping(of:)))
     }
 }
 

@@ -6,7 +6,6 @@ package enum DefaultValue {
     /// Returns the value that `json` represents, or nil if it is not a value of `type`.
     package static func decode(_ json: JSONValue, as type: IcebergType) -> ParquetValue? {
         if json == .null { return .null }
-        let text = json.string?[...] ?? ""
         switch type {
         case .boolean: return json.bool.map { .boolean($0) }
         case .int: return json.asInt.map { .int32(Int32($0)) }
@@ -14,15 +13,11 @@ package enum DefaultValue {
         case .float: return json.number.flatMap { Float($0.text) }.map { .float($0) }
         case .double: return json.number?.double.map { .double($0) }
         case .decimal(_, let scale):
-            return unscaled(text, scale: scale).map { .bytes($0.minimalBytes) }
-        case .date: return days(text).map { .int32(Int32($0)) }
-        case .time: return micros(text).map { .int64($0) }
+            return unscaled(json.string ?? "", scale: scale).map { .bytes($0.minimalBytes) }
+        case .date: return json.string.flatMap(ISOTime.date).map { .int32($0) }
+        case .time: return json.string.flatMap(ISOTime.time).map { .int64($0) }
         case .timestamp, .timestamptz:
-            let parts = text.dropLast(text.hasSuffix("+00:00") ? 6 : 0).split(separator: "T")
-            guard parts.count == 2, let days = days(parts[0]), let micros = micros(parts[1]) else {
-                return nil
-            }
-            return .int64(days * .microsPerDay + micros)
+            return json.string.flatMap(ISOTime.timestamp).map { .int64($0) }
         case .string: return json.string.map { .string($0) }
         case .uuid, .fixed, .binary: return json.string.flatMap(bytes).map { .bytes($0) }
         case .struct(let fields):
@@ -48,7 +43,7 @@ package enum DefaultValue {
     }
 
     /// Parses a decimal number, which may have an exponent, and multiplies it by ten to the power of `scale`.
-    private static func unscaled(_ text: Substring, scale: Int) -> Int128? {
+    private static func unscaled(_ text: String, scale: Int) -> Int128? {
         let parts = text.split(separator: "E", maxSplits: 1)
         guard let digits = parts.first, let exponent = parts.count == 2 ? Int8(parts[1]) : 0 else {
             return nil
@@ -58,24 +53,6 @@ package enum DefaultValue {
         let zeros = scale + Int(exponent) - fraction.count
         return zeros < 0
             ? nil : Int128("\(whole)\(fraction)" + String(repeating: "0", count: zeros))
-    }
-
-    private static func days(_ text: Substring) -> Int64? {
-        let parts = text.split(separator: "-", omittingEmptySubsequences: false).map { UInt16($0) }
-        guard parts.count == 3, let year = parts[0], let month = parts[1], let day = parts[2],
-            (1...12).contains(month), (1...31).contains(day)
-        else { return nil }
-        return CivilDate(year: Int64(year), month: Int64(month), day: Int64(day)).daysSince1970
-    }
-
-    private static func micros(_ text: Substring) -> Int64? {
-        let parts = text.split(separator: ":")
-        guard (2...3).contains(parts.count), let hour = UInt8(parts[0]),
-            let minute = UInt8(parts[1]),
-            let micros = parts.count == 3 ? unscaled(parts[2], scale: 6) : 0,
-            hour < 24, minute < 60, (0..<60_000_000).contains(micros)
-        else { return nil }
-        return (Int64(hour) * 60 + Int64(minute)) * 60_000_000 + Int64(micros)
     }
 
     /// Parses hexadecimal digits, and ignores the hyphens of a UUID.

@@ -1,5 +1,6 @@
 internal import Bytes
 package import Parquet
+internal import SchemaFormats
 internal import TextFormats
 
 /// A partition spec that is bound to a schema. It computes the partition of each row (Java's `PartitionKey`).
@@ -81,7 +82,7 @@ package struct Partitioner: Sendable {
         case .int32(let number): return text(of: Int64(number), transform: transform, type: type)
         case .int64(let number): return text(of: number, transform: transform, type: type)
         case .bytes(let bytes):
-            if type == .uuid { return String(uuidBytes: bytes) }
+            if type == .uuid { return SchemaIdentifier.uuidText(bytes) }
             guard case .decimal(_, let scale) = type, let number = Int128(twosComplement: bytes)
             else { return SharedBytes(bytes).base64 }
             let digits = padded(String(number.magnitude), scale + 1)

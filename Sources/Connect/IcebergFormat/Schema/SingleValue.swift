@@ -107,5 +107,5 @@ extension Int128 {
 
 extension Int64 {
     static let microsPerHour: Int64 = 3_600_000_000
-    static let microsPerDay = 24 * microsPerHour
+    package static let microsPerDay = 24 * microsPerHour
 }

@@ -72,9 +72,13 @@ package final class RowConverter {
         self.lastColumnID = lastColumnID
         self.nameMapping = nameMapping
         self.options = options
+        let mapping: NameMapping
+        do { mapping = try NameMapping(parsing: nameMapping) } catch {
+            throw ConnectError(.fatal, error.description, remedy: "Correct or remove the property.")
+        }
         root = try Column(
             IcebergField(id: 0, name: "", type: .struct(schema.fields)),
-            mapping: NameMapping(json: nameMapping), isCaseInsensitive: options.isCaseInsensitive)
+            mapping: mapping, isCaseInsensitive: options.isCaseInsensitive)
         keys = KeyReader(root: root, schema: schema, idColumns: options.idColumns)
     }
 

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ConnectAPI
 internal import ConnectFormats
 internal import IcebergFormat
+internal import Model
 internal import Parquet
 
 /// The exact conversions to Iceberg's primitive types. Each conversion returns nil if the value does not fit.
@@ -98,19 +99,7 @@ extension Value {
 
     private var uuidBytes: [UInt8]? {
         if case .bytes(let bytes) = self { return bytes.count == 16 ? bytes : nil }
-        guard let text = string?.utf8, text.count == 36 else { return nil }
-        var bytes = [UInt8](repeating: 0, count: 16)
-        var digitCount = 0
-        for (position, byte) in text.enumerated() {
-            if position == 8 || position == 13 || position == 18 || position == 23 {
-                guard byte == UInt8(ascii: "-") else { return nil }
-                continue
-            }
-            guard let digit = Character(Unicode.Scalar(byte)).hexDigitValue else { return nil }
-            bytes[digitCount / 2] = bytes[digitCount / 2] << 4 | UInt8(digit)
-            digitCount += 1
-        }
-        return bytes
+        return string.flatMap { UUID(hyphenated: $0.utf8)?.bigEndianBytes }
     }
 }
 

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import IcebergFormat
 
 /// The exact conversions to Iceberg's dates and times. Each conversion returns nil if the value does not fit.
 extension Value {
@@ -30,7 +31,7 @@ extension Value {
             case (_, .plain): integer.flatMap(SourceType.TimeUnit.milliseconds.microseconds)
             default: nil
             }
-        return time.flatMap { (0..<ISOTime.microsecondsPerDay).contains($0) ? $0 : nil }
+        return time.flatMap { (0..<Int64.microsPerDay).contains($0) ? $0 : nil }
     }
 
     func microsecondsSince1970(_ meaning: SourceType.Meaning) -> Int64? {

@@ -2,13 +2,11 @@ internal import TextFormats
 
 /// A parser of dates and times in ISO 8601 format. It rejects a date that does not exist, and a fraction that
 /// microseconds cannot represent.
-struct ISOTime {
-    static let microsecondsPerDay: Int64 = 86_400_000_000
-
+package struct ISOTime {
     private var rest: Substring.UTF8View
 
     /// Returns the days since 1970 of a text such as `2024-02-29`. Debezium's `IsoDate` appends a `Z`.
-    static func date(_ text: String) -> Int32? {
+    package static func date(_ text: String) -> Int32? {
         var parser = Self(rest: text[...].utf8)
         guard let days = parser.date() else { return nil }
         _ = parser.skip("Z")
@@ -16,19 +14,19 @@ struct ISOTime {
     }
 
     /// Returns the microseconds since midnight of a text such as `10:15:30.5`. A time with an offset becomes UTC.
-    static func time(_ text: String) -> Int64? {
+    package static func time(_ text: String) -> Int64? {
         var parser = Self(rest: text[...].utf8)
         guard let time = parser.timeInUTC(), parser.rest.isEmpty else { return nil }
-        return (time + microsecondsPerDay) % microsecondsPerDay
+        return (time + .microsPerDay) % .microsPerDay
     }
 
     /// Returns the microseconds since 1970 of a text such as `2024-02-29T10:15:30+01:00`. The default offset is UTC.
-    static func timestamp(_ text: String) -> Int64? {
+    package static func timestamp(_ text: String) -> Int64? {
         var parser = Self(rest: text[...].utf8)
         guard let days = parser.date(), parser.skip("T") || parser.skip(" "),
             let time = parser.timeInUTC(), parser.rest.isEmpty
         else { return nil }
-        return Int64(exactly: Int128(days) * Int128(microsecondsPerDay) + Int128(time))
+        return Int64(exactly: Int128(days) * Int128(Int64.microsPerDay) + Int128(time))
     }
 
     private mutating func date() -> Int64? {
