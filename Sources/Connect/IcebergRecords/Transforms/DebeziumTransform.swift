@@ -55,15 +55,17 @@ final class DebeziumTransform: Transformation {
     private func metadata(of change: RecordChange, offset: Int64?) throws(ConnectError) -> Value {
         let envelope = change.envelope
         guard let time = envelope[field: "ts_ms"]?.integer,
-            let table = envelope.field(at: ["source", "table"])?.string,
+            let table =
+                (envelope.field(at: ["source", "table"])
+                ?? envelope.field(at: ["source", "collection"]))?.string,
             let database =
                 (envelope.field(at: ["source", "schema"]) ?? envelope.field(at: ["source", "db"]))?
                 .string
         else {
             throw ConnectError(
                 .data,
-                "DebeziumTransform needs the fields ts_ms, source.table, and source.schema or source.db."
-            )
+                "DebeziumTransform needs the fields ts_ms, source.table or source.collection, and "
+                    + "source.schema or source.db.")
         }
         let hasSchema = change.row.value.struct != nil
         let operation =

@@ -5,7 +5,7 @@ internal import ConnectFormats
 package enum IcebergTransforms {
     package static let all: [Plugin] = [
         CopyValue.plugin, DebeziumTransform.plugin, DmsTransform.plugin, JSONToMapTransform.plugin,
-        KafkaMetadataTransform.plugin,
+        KafkaMetadataTransform.plugin, MongoDebeziumTransform.plugin,
     ]
 }
 

@@ -19,6 +19,7 @@ struct IcebergTransformsTests {
     @Test func `every Iceberg transform passes a tombstone`() throws {
         for name in [
             "DebeziumTransform", "DmsTransform", "JsonToMapTransform", "KafkaMetadataTransform",
+            "MongoDebeziumTransform",
         ] {
             #expect(try apply(name, to: .null) == .null)
         }
