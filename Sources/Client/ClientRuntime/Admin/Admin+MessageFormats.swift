@@ -11,6 +11,7 @@ extension Admin {
 
     private static var formatProbePartitionsMax: Int { 64 }
     private static var formatProbeBytes: Int32 { 16 << 10 }
+    private static var controlProbeBytes: Int32 { 256 }
     /// The last Fetch version that identifies topics by name.
     private static var lastFetchVersionWithNames: Int16 { 12 }
 
@@ -29,7 +30,10 @@ extension Admin {
         }
         while !starts.isEmpty {
             let next = starts.keys.sorted().prefix(Self.formatProbePartitionsMax)
-            let found = try await sendToLeaders(Self.formatProbe(of: Array(next), at: starts))
+            let found = try await sendToLeaders(
+                Self.probe(of: Array(next), at: starts, bytesMax: Self.formatProbeBytes) {
+                    Self.format(in: $0)
+                })
             // A response omits a batch that exceeds the size limit, unless it is the first batch in the response. Each
             // round therefore resolves at least its first partition.
             for (partition, result) in found
@@ -41,12 +45,35 @@ extension Admin {
         return formats
     }
 
-    /// Returns a fetch of the partitions' first batches. A partition's value is nil if the response lacks its batch.
-    private static func formatProbe(
-        of partitions: [TopicPartition], at starts: [TopicPartition: Offset]
-    )
-        -> LeaderRequest<FetchRequest, Int8??>
+    /// Returns the partitions that have a control batch, such as a transaction marker, at the given offset. A consumer
+    /// cannot distinguish such a batch from a gap that compaction has left.
+    package func partitions(withControlBatchAt offsets: [TopicPartition: Offset])
+        async throws(ClientError) -> Set<TopicPartition>
     {
+        let probe = Self.probe(
+            of: offsets.keys.sorted(), at: offsets, bytesMax: Self.controlProbeBytes
+        ) {
+            $0.records
+        }
+        var found: Set<TopicPartition> = []
+        for (partition, result) in try await sendToLeaders(probe) {
+            guard let records = try result.get(), let offset = offsets[partition] else { continue }
+            var batches = RecordBatchSequence(records)
+            // A control batch is smaller than the limit, so a partial batch is never a control batch.
+            let first: RecordBatchView?
+            do { first = try batches.next() } catch {
+                throw .corruptBatch(partition, offset: offset, reason: "\(error)")
+            }
+            if let first, first.isControl, first.baseOffset == offset { found.insert(partition) }
+        }
+        return found
+    }
+
+    /// Returns a fetch of at most `bytesMax` bytes from each partition, whose results `read` interprets.
+    private static func probe<Value: Sendable>(
+        of partitions: [TopicPartition], at starts: [TopicPartition: Offset], bytesMax: Int32,
+        read: @escaping @Sendable (FetchResponse.PartitionData) -> Value
+    ) -> LeaderRequest<FetchRequest, Value> {
         LeaderRequest(
             partitions: partitions,
             versions: FetchRequest.validVersions.lowerBound...lastFetchVersionWithNames,
@@ -59,7 +86,7 @@ extension Admin {
                                 let start = starts[TopicPartition(name, $0.partition)] ?? .zero
                                 return .init(
                                     partition: $0.partition, fetchOffset: start.rawValue,
-                                    partitionMaxBytes: formatProbeBytes)
+                                    partitionMaxBytes: bytesMax)
                             })
                     })
             },
@@ -68,7 +95,7 @@ extension Admin {
                     topic.partitions.map {
                         (
                             TopicPartition(topic.topic, $0.partitionIndex),
-                            $0.errorCode.result(format(in: $0))
+                            $0.errorCode.result(read($0))
                         )
                     }
                 }

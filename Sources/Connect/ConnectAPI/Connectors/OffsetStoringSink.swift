@@ -97,9 +97,9 @@ package struct RecordIdentity: Hashable, Sendable {
 /// The result of looking for a `RecordIdentity` in a partition.
 package enum RecordLookupResult: Hashable, Sendable {
     case same
-    /// The partition has a record with another fingerprint at the offset.
+    /// The partition has a record with another fingerprint, or a transaction marker, at the offset.
     case different
-    /// The partition has no record at the offset. Retention or compaction has removed the record, the offset holds a
-    /// transaction marker, the log ends before the offset, or the partition does not exist.
+    /// The partition has no record at the offset. Retention or compaction has removed the record, the log ends before
+    /// the offset, or the partition does not exist.
     case gone
 }

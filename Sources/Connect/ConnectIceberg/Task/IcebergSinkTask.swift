@@ -70,12 +70,13 @@ final class IcebergSinkTask: SinkTask {
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         putDeadline = retrier.putDeadline()
         tables.forgetMissingTables()
-        consumer.beginPut(records)
+        let firstRecords = consumer.beginPut(records)
         defer { if context.uptime >= nextStatusTime { reportStatus() } }
         try handlingRewinds {
             // `start` seeks in every partition, so the records arrive again if the tables need them.
             guard unstarted.isEmpty else { return try start() }
             try commit(batched.filter(\.progress.isSealed))
+            try verifyAgain(at: firstRecords)
             for record in records {
                 guard try process(record) else { return rewind() }
             }
@@ -156,6 +157,24 @@ final class IcebergSinkTask: SinkTask {
         }
         unstarted = []
         rewind(starts: starts)
+    }
+
+    /// Repeats the verification of the positions in the partitions that deliver their first records after a seek.
+    ///
+    /// The consumer detects a truncation by the leader epoch of its last record, which it lacks after a seek. The log
+    /// may therefore have diverged unnoticed since the earlier verification.
+    private func verifyAgain(at firstRecords: [SinkRecord]) throws(ConnectError) {
+        guard !firstRecords.isEmpty else { return }
+        let verified = tables.all.filter { table in
+            firstRecords.contains {
+                table.progress.position.partitions[$0.origin] != nil
+                    && !table.progress.needsVerification(for: $0)
+            }
+        }
+        guard !verified.isEmpty else { return }
+        let partitions = Set(firstRecords.map(\.origin))
+        let logs = try context.partitionStates(of: Set(partitions.map(\.topic)).sorted())
+        try tables.verify(verified, against: logs.filter { partitions.contains($0.key) })
     }
 
     private func assignedLogs() throws(ConnectError) -> [SinkPartition: SinkPartitionState] {

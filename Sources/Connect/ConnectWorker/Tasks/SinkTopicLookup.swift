@@ -72,6 +72,12 @@ struct SinkTopicLookup: SinkPartitionLookup {
         } catch {
             throw error as? ConnectError ?? .failed("look up records in the sink's topics", error)
         }
+        let gaps = ranges.filter { results[SinkPartition($0.key)] == .gone }.mapValues(\.lowerBound)
+        guard !gaps.isEmpty else { return results }
+        let marked = try scanner.admin.perform("look up records in the sink's topics") {
+            try await $0.partitions(withControlBatchAt: gaps)
+        }
+        for partition in marked { results[SinkPartition(partition)] = .different }
         return results
     }
 }

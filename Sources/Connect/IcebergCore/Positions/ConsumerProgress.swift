@@ -29,9 +29,17 @@ package struct ConsumerProgress: Sendable {
     package init() {}
 
     /// Notes the first record of each partition whose start the consumer has chosen, so that a rewind can return to it.
-    package mutating func beginPut(_ records: [SinkRecord]) {
+    ///
+    /// - Returns: The first record of each partition in which the task has processed nothing since its latest rewind.
+    @discardableResult
+    package mutating func beginPut(_ records: [SinkRecord]) -> [SinkRecord] {
         isSeekPending = false
-        for record in records where cursors[record.origin] == nil { restart(at: record) }
+        var (firsts, seen) = ([SinkRecord](), Set<SinkPartition>())
+        for record in records where lastProcessed(in: record.origin) == nil {
+            if cursors[record.origin] == nil { restart(at: record) }
+            if seen.insert(record.origin).inserted { firsts.append(record) }
+        }
+        return firsts
     }
 
     package func arrival(of record: SinkRecord) -> Arrival {

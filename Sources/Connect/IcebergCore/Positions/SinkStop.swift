@@ -71,7 +71,8 @@ package enum SinkStop: Hashable, Sendable {
         case .topicChanged:
             "Stop the connector, reset its offsets, and resume it, to read the topics from their start. In append "
                 + "mode, this duplicates the rows of records that the table already has. To avoid that, set the "
-                + "offsets of the topic's partitions instead."
+                + "offsets of the topic's partitions instead. After a truncation, the right offset is that of the "
+                + "first record that was written after the truncation."
         case .malformedPosition: "Remove the property with another engine. \(Self.setOffsets)"
         case .keyChanged:
             "Restore the earlier key with iceberg.tables.default-id-columns. To accept the new key, stop the "
