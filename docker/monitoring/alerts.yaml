@@ -171,3 +171,26 @@ groups:
         annotations:
           summary: "Records were deleted before the backup {{ $labels.instance }} had copied them."
           description: "The log event `backupLogChanged` names the partition. Raise its retention or the backup's rate limit."
+
+  # These rules need a scrape of every Connect worker. See docs/connect.md.
+  - name: martlet-connect
+    rules:
+      - alert: MartletSinkCommitsFailing
+        expr: kafka_connect_sink_table_commit_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The connector {{ $labels.connector }} cannot commit to the table {{ $labels.table }}."
+          description: "`martlet connect status {{ $labels.connector }}` shows the cause. The task catches up after you correct it."
+      - alert: MartletConnectTaskFailing
+        # A task that fails again after each restart is running for a part of the time.
+        expr: >-
+          max by (job, connector) (
+            kafka_connect_connector_task_metrics_status{status=~"failed|restarting"}
+            or increase(kafka_connect_connector_task_metrics_failure_total[5m]) > 0
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A task of the connector {{ $labels.connector }} has failed, or keeps failing."
+          description: "`martlet connect status {{ $labels.connector }}` shows the cause and the remedy."

@@ -9,6 +9,7 @@ from support.cluster import Cluster
 from support.connect.standalone_worker import StandaloneWorker
 from support.console.browser import BrowserTestCase
 from support.console.console_data import SINGLE_NODE
+from support.storage.object_store import Endpoint
 
 
 class ConnectorEditor(BrowserTestCase):
@@ -138,3 +139,16 @@ class ConnectorEditor(BrowserTestCase):
         self.browser.shows("table.whitelist has no effect", ".notice")
         self.browser.shows("Task 0 is retrying", ".notice")
         self.browser.shows("1 task retrying", ".page-title")
+
+
+class ConnectorFindings(BrowserTestCase):
+    def test_the_doctor_page_shows_the_failing_commits_that_a_worker_reports(self):
+        table = {"table": "db.rows", "uncommitted_rows": 1, "failure": "The catalog is down.", "failing_since": 1}
+        status = {"connector": {"state": "RUNNING"}, "tasks": [{"id": 0, "state": "RUNNING", "sink_tables": [table]}]}
+        worker = Endpoint(lambda request: (200, {}, json.dumps({"lake": {"status": status}}).encode()))
+        self.addCleanup(worker.stop)
+        cluster = Cluster(1, **SINGLE_NODE)
+        cluster.nodes[1].write_config(console_connect_urls=worker.url)
+        self.open(self.start(cluster), "doctor")
+        for text in "connector lake cannot commit to the table db.rows", "The catalog is down.", "keeps retrying":
+            self.browser.shows(text, "main")

@@ -481,6 +481,7 @@ class Services(SingleNodeCase):
                 [shown["trace"], task["trace"], task["retrying"], *task["warnings"], task["sinkTables"][0]["failure"]],
                 ["No driver for [hidden] and [hidden]"] * 5,
             )
+            self.assertRegex(shown["findings"][0]["evidence"], r"No driver for \[hidden] and \[hidden]$")
 
     def test_saving_a_connector_reveals_no_secret_in_responses_or_the_audit_log(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())

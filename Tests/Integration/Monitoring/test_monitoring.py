@@ -34,6 +34,7 @@ HEALTHY = {
             "martlet_backup_damaged",
             "martlet_backup_unread_partitions",
             "martlet_backup_missed_offsets_total",
+            "kafka_connect_sink_table_commit_failing",
         ],
         "0x60",
     ),
@@ -65,6 +66,12 @@ FAULTS = [
     ("BackupDamaged", {"martlet_backup_damaged": "1x60"}),
     ("BackupUnreadPartitions", {"martlet_backup_unread_partitions": "1x60"}),
     ("BackupMissedRecords", {"martlet_backup_missed_offsets_total": "0x25 5x35"}),
+    ("SinkCommitsFailing", {"kafka_connect_sink_table_commit_failing": "0x20 1x40"}),
+    (None, {"kafka_connect_sink_table_commit_failing": "0x27 1x33"}),
+    ("ConnectTaskFailing", {'kafka_connect_connector_task_metrics_status{status="failed"}': "1x60"}),
+    ("ConnectTaskFailing", {"kafka_connect_connector_task_metrics_failure_total": "0+1x60"}),
+    (None, {"kafka_connect_connector_task_metrics_failure_total": "0x26 1x34"}),
+    (None, {'kafka_connect_connector_task_metrics_status{status="running"}': "1x60"}),
     (None, {}),
 ]
 
@@ -150,6 +157,8 @@ class WithPrometheus(PrometheusTestCase):
                 for name in re.findall(r"\b(?:kafka|martlet|process)_\w+", rule["expr"])
                 # A backup is a process of its own. test_backup.py checks that it exports these metrics.
                 if not name.startswith("martlet_backup_")
+                # test_iceberg_findings.py checks the metrics that only a Connect worker exports.
+                if not name.startswith("kafka_connect_")
                 # test_mirror_remedies.py checks the metrics that exist only for mirrors.
                 if not name.startswith("martlet_mirror_")
                 # test_tiered_tools checks the metrics that exist only for tiered topics.

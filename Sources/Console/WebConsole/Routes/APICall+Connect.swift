@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Health
 internal import Model
 internal import TextFormats
 
@@ -184,6 +185,43 @@ extension APICall {
             "name": name, "type": status?["type"]?.string ?? "unknown",
             "class": config["connector.class"],
             "tasks": tasks,
+            "findings": tasks.compactMap { finding(about: $0, of: name) } as [JSONValue],
         ])
+    }
+
+    /// Returns the finding about a task that has failed or cannot commit to a table, in the form that `doctor` uses.
+    ///
+    /// The nodes have no health data about Connect workers, so the health checks cannot produce these findings.
+    private static func finding(about task: JSONValue, of connector: String) -> JSONValue? {
+        func finding(_ check: String, _ problem: String, evidence: String, then action: String)
+            -> JSONValue
+        {
+            let remedy = Remedy(
+                action: "correct the cause that the evidence names; \(action)", command: nil,
+                loss: nil)
+            let subject = "Task \(task["id"]?.text() ?? "") of the connector \(connector)"
+            return object([
+                "severity": "warning", "check": check, "problem": "\(subject) \(problem)",
+                "evidence": evidence, "remedy": [remedy].text, "remedies": [remedy.json],
+            ])
+        }
+        let state = task["state"]?.string
+        if state == "FAILED" || state == "RESTARTING", let trace = task["trace"]?.string {
+            return finding(
+                "connector-task-failed", "has failed.",
+                evidence: String(trace.prefix { $0 != "\n" }),
+                then: state == "FAILED"
+                    ? "then restart the connector" : "the worker restarts the task")
+        }
+        let failing = (task["sinkTables"]?.array ?? []).filter { $0["failure"]?.string != nil }
+        guard let first = failing.first, let table = first["table"]?.string,
+            let cause = first["failure"]?.string, let since = first["failingSince"]?.number?.int64
+        else { return nil }
+        let others = failing.count > 1 ? " and \(failing.count - 1) more" : ""
+        return finding(
+            "sink-commits-failing",
+            "cannot commit to the table \(table)\(others), and takes no further records.",
+            evidence: "Commits have failed since \(Timestamp(since).iso8601). \(cause)",
+            then: "the task keeps retrying, and then catches up")
     }
 }

@@ -1,6 +1,6 @@
-// The findings of `martlet doctor` for the cluster, and of `martlet explain` for a topic or group.
+// The findings of `martlet doctor` for the cluster, of the connectors, and of `martlet explain` for a topic or group.
 
-import { mayOnCluster } from '../../core/api.js';
+import { mayOnCluster, session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { clock, count, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -16,6 +16,7 @@ export default function doctorPage() {
   }
   // The checks send many requests, so they run only on demand.
   const resource = poll('doctor', {}, null);
+  const ofConnectors = connectorFindings();
   return [
     pageHeader({
       title: 'Doctor',
@@ -29,11 +30,18 @@ export default function doctorPage() {
     }),
     whenLoaded(resource, ({ examined, findings }) => [
       statisticsRow(Object.entries(examined).map(([name, total]) => ({ label: words(name), value: count(total) }))),
-      findings.length > 0
-        ? findingCards(findings)
+      findings.length + ofConnectors.length > 0
+        ? findingCards([...findings, ...ofConnectors])
         : card({}, emptyState('good', 'No problems found', 'Every check passed.')),
     ]),
   ];
+}
+
+/** Returns the findings of the connectors. The Connectors page reports a worker that does not respond. */
+function connectorFindings() {
+  if (!session.features.connect || !mayOnCluster('DESCRIBE_CONFIGS')) return [];
+  const clusters = poll('connectors', {}, 3).data?.clusters ?? [];
+  return clusters.flatMap(({ connectors }) => connectors.flatMap(({ findings }) => findings));
 }
 
 /** Explains why a topic or group is unavailable, lagging or rebalancing. */
