@@ -76,7 +76,7 @@ BIOME := $(BUILD)/biome/bin/biome
 
 .PHONY: deps packages python java build quick quick-test debug-build executables edit-build lint-sources test test-ci test-product test-all \
 	unit seeds integration ci-deps test-packages ci-packages all-packages core-python deps-notice \
-	simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
+	simulate simulate-soak simulate-mutants fuzz fuzz-formats lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop differential upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
 	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories game-day \
 	thread-sanitizer spark iceberg-histories
@@ -315,7 +315,12 @@ simulate-soak: packages ## simulate new seeds for MINUTES=n, each twice to check
 simulate-mutants: packages ## check that seeds 1 to 1,000 detect every injected bug; MUTANTS=a,b and MINUTES=n limit the run
 	Tests/Mutants/mutants.py $(subst $(COMMA), ,$(MUTANTS)) $(if $(MINUTES),--minutes $(MINUTES))
 
-fuzz: executables python ## fuzz real nodes and a Connect worker for MINUTES=20; KIND=protocol or services; SEED=n ROUND=n reproduce a finding
+# The readers of file formats have their fuzz tests among the Swift tests, which run few seeds by default.
+FORMAT_FUZZ_TESTS := ParquetReaderTests FormatFuzzTests
+fuzz-formats: core-python test-packages ## feed SEEDS=10000 mutated files to each Parquet, Avro and Iceberg reader
+	@for suite in $(FORMAT_FUZZ_TESTS); do MARTLET_FUZZ_SEEDS=$(or $(SEEDS),10000) $(RUN_BY_NAME) $$suite || exit; done
+
+fuzz: executables python $(if $(KIND)$(ROUND),,fuzz-formats) ## run fuzz-formats, and fuzz real nodes and a Connect worker for MINUTES=20; KIND=protocol or services; SEED=n ROUND=n reproduce a finding
 	Tests/Fuzz/run $(TESTED) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(REPEATS),--repeats-max $(REPEATS)) $(if $(KIND),--kind $(KIND))

@@ -6,7 +6,6 @@ import TextFormats
 @testable import IcebergFormat
 
 @Suite struct DataFileTests {
-    private static let seeds = 0..<FormatFuzzTests.seedCount
     private let dataFile = DataFile(
         path: "s3://b/" + String(repeating: "d", count: 600), recordCount: 1, fileSizeInBytes: 1)
 
@@ -219,23 +218,5 @@ import TextFormats
                 bytes[$0].map { $0 == 5 ? 6 : $0 }
             }
         }
-    }
-
-    @Test func `random Roaring bitmaps are decoded exactly, and mutated ones never trap`() throws {
-        var errorCount = 0
-        for seed in Self.seeds {
-            var (random, positions) = (PRNG(seed: seed), RowPositions())
-            for _ in 0...random.nextInt(6) {
-                let (start, step) = (random.nextInt(400_000), 1 + random.nextInt(2))
-                for index in 0...random.nextInt(seed % 20 == 0 ? 9_000 : 20) {
-                    try positions.insert(start + index * step)
-                }
-            }
-            var bytes = RoaringBitmap.encode(positions)
-            #expect(try RoaringBitmap.decode(bytes[...]) == positions, "seed \(seed)")
-            bytes[random.nextInt(min(bytes.count, 80))] = UInt8(random.nextInt(256))
-            do { _ = try RoaringBitmap.decode(bytes[...]) } catch { errorCount += 1 }
-        }
-        #expect(errorCount > 0)
     }
 }

@@ -1,8 +1,9 @@
 import Glibc
-import IcebergFormat
 import Model
 import SchemaFormats
 import Testing
+
+@testable import IcebergFormat
 
 /// Feeds corrupt files to the readers, which must return or throw, and never trap.
 @Suite struct FormatFuzzTests {
@@ -74,5 +75,40 @@ import Testing
             table.metadata = try TableMetadata(bytes: bytes)
             try table.commit { try $0.add(SampleTable.file(1)) }
         }
+    }
+
+    @Test(arguments: [false, true])
+    func `a corrupt position delete file or deletion vector never causes a trap`(isVector: Bool)
+        throws
+    {
+        let data = DataFile(path: "s3://b/d", recordCount: 80_000, fileSizeInBytes: 1)
+        let positions = try RowPositions([0, 63, 64, 70_000])
+        let vector = DeletionVector.write([(data, positions)], path: "p")
+        let parquet = try PositionDeletes.write(positions, of: data, path: "p", properties: [:])
+        let (original, file) =
+            isVector ? (vector.bytes, vector.files[0]) : (parquet.bytes, parquet.file)
+        try fuzz(original) { bytes in
+            _ = try PositionDeletes.read(file, forDataFile: data.path) {
+                Array(bytes[$0.clamped(to: bytes.indices)])
+            }
+        }
+    }
+
+    @Test func `random Roaring bitmaps are decoded exactly, and mutated ones never trap`() throws {
+        var errorCount = 0
+        for seed in 0..<Self.seedCount {
+            var (random, positions) = (PRNG(seed: seed), RowPositions())
+            for _ in 0...random.nextInt(6) {
+                let (start, step) = (random.nextInt(400_000), 1 + random.nextInt(2))
+                for index in 0...random.nextInt(seed % 20 == 0 ? 9_000 : 20) {
+                    try positions.insert(start + index * step)
+                }
+            }
+            var bytes = RoaringBitmap.encode(positions)
+            #expect(try RoaringBitmap.decode(bytes[...]) == positions, "seed \(seed)")
+            bytes[random.nextInt(min(bytes.count, 80))] = UInt8(random.nextInt(256))
+            do { _ = try RoaringBitmap.decode(bytes[...]) } catch { errorCount += 1 }
+        }
+        #expect(errorCount > 0)
     }
 }
