@@ -52,12 +52,12 @@ package struct CatalogSettings: Sendable {
     /// True for the path catalog, in which a table needs no namespace.
     package var isPathCatalog: Bool { if case .path = kind { true } else { false } }
 
-    /// The full names of the given catalog settings that have no effect, in sorted order.
-    package var ignoredNames: [String] {
-        properties.values.keys.filter { name in
-            let isForREST = Self.restNames.contains(name) || name.hasPrefix("header.")
-            return !Self.commonNames.contains(name) && (isPathCatalog || !isForREST)
-        }.sorted().map { Self.prefix + $0 }
+    /// The full names of the settings that have an effect with this type of catalog, in sorted order.
+    package var effectiveNames: [String] {
+        let headers = properties.values.keys.filter { $0.hasPrefix("header.") }
+        let names =
+            isPathCatalog ? Self.commonNames : Self.commonNames.union(Self.restNames).union(headers)
+        return names.sorted().map { Self.prefix + $0 }
     }
 
     /// - Parameter ownsTable: The test for the tables whose old versions the path catalog empties.
@@ -82,7 +82,13 @@ package struct CatalogSettings: Sendable {
             guard let warehouse = properties["warehouse"] else {
                 throw .invalid("warehouse", "set to a directory or an s3:// location")
             }
-            return switch try StorageLocation(warehouse) {
+            let location: StorageLocation
+            do { location = try StorageLocation(warehouse) } catch {
+                throw ConnectError(
+                    .config, "The setting \(prefix)warehouse is invalid. \(error.message)",
+                    remedy: error.remedy)
+            }
+            return switch location {
             case .local(let path): .path(warehouse: "file://" + path.withoutTrailingSlashes)
             // The scheme is kept, because it selects the file system in engines that use Hadoop.
             case .s3: .path(warehouse: warehouse.withoutTrailingSlashes)

@@ -188,13 +188,9 @@ enum IcebergSetting {
 
     /// Returns the names of the catalog settings that have an effect.
     private static func catalogNames(in properties: [String: String]) -> [String] {
-        let names = properties.keys.filter { $0.hasPrefix(CatalogSettings.prefix) }.sorted()
         // Validation reports the error, and a warning would only repeat it.
-        do {
-            let ignored = try CatalogSettings(properties).ignoredNames
-            return names.filter { !ignored.contains($0) }
-        } catch {
-            return names
+        do { return try CatalogSettings(properties).effectiveNames } catch {
+            return properties.keys.filter { $0.hasPrefix(CatalogSettings.prefix) }.sorted()
         }
     }
 

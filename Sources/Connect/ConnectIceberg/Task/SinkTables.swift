@@ -97,7 +97,9 @@ final class SinkTables {
         do { spec = try PartitionSpec(partitionBy: partitionBy, schema: schema) } catch {
             services.setWarning(
                 "tableNotPartitioned", about: name,
-                "The table \(name) was created without partitions. \(error) Add partition fields with another engine."
+                "The table \(name) was created without partitions. \(error) Add partition fields with another engine. "
+                    + "To start again instead, stop the connector, correct the partitioning, drop the table, reset the "
+                    + "offsets, and resume the connector."
             )
         }
         let catalog = services.session.catalog

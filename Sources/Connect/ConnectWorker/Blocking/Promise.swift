@@ -77,7 +77,8 @@ extension ConnectError {
             error.remedy =
                 "Add brokers, or lower the topic's replication factor. The settings for the worker's own topics are "
                 + "offset.storage.replication.factor, config.storage.replication.factor and "
-                + "status.storage.replication.factor."
+                + "status.storage.replication.factor. The setting for a connector's dead-letter topic is "
+                + "errors.deadletterqueue.topic.replication.factor."
         }
         return error
     }

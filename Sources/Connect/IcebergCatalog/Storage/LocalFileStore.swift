@@ -136,7 +136,9 @@ final class LocalFileStore: FileStore {
         else {
             throw ConnectError(
                 .config, "The path \(path) is not in an allowed directory.",
-                remedy: "Add the warehouse to the worker's setting \(Self.directoriesSetting).")
+                remedy:
+                    "Add the warehouse to the worker's setting \(Self.directoriesSetting), and check that the "
+                    + "warehouse is a directory that the worker can access.")
         }
     }
 

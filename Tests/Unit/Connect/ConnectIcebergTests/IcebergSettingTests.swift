@@ -32,6 +32,22 @@ struct IcebergSettingTests {
         #expect(ineffective(["iceberg.tables": "t", name: "true"]) == [name])
     }
 
+    @Test func `the warning about a misspelled catalog setting suggests the right name`() {
+        let warnings = IcebergSinkConnector.descriptor.warnings(
+            about: Self.rest.merging(["iceberg.catalog.s3.endpont": "http://s3"]) { $1 },
+            prefix: "",
+            others: ["topics"])
+        #expect("\(warnings)".contains("Did you mean iceberg.catalog.s3.endpoint?"))
+    }
+
+    @Test func `an unsupported warehouse is an error of the warehouse setting`() throws {
+        let config = try IcebergSetting.definition.parse([
+            "iceberg.catalog.type": "hadoop", "iceberg.catalog.warehouse": "gs://b/x",
+        ])
+        let problem = #expect(throws: ConfigProblem.self) { try SinkSettings(config) }
+        #expect(problem?.name == "iceberg.catalog.warehouse")
+    }
+
     @Test func `a token causes a warning beside a credential`() {
         let token = "iceberg.catalog.token"
         #expect(ineffective([token: "t"]).isEmpty)

@@ -90,7 +90,8 @@ struct RESTCatalogTests {
             "iceberg.catalog.type": "rest", "iceberg.catalog.uri": "http://h/",
             "iceberg.catalog.header.X": "1", "iceberg.catalog.clients": "2", "topics": "t",
         ]
-        #expect(try CatalogSettings(settings).ignoredNames == ["iceberg.catalog.clients"])
+        let effective = try CatalogSettings(settings).effectiveNames
+        #expect(Set(settings.keys).subtracting(effective) == ["iceberg.catalog.clients", "topics"])
         settings["iceberg.catalog.uri"] = "http://user:password@h"
         #expect(throws: ConnectError.self) { try CatalogSettings(settings) }
     }
