@@ -118,7 +118,7 @@ class PostgresToIceberg(ComposeExample):
         self.worker.wait("lake", lambda: "| 2  | bob      | 7.25  |" in output(), "the first rows")
         self.postgres.sql(re.search(r'psql .* -c "(.*)"', page)[1], "shop")
         expected = re.search(r"(?s)```text\n(.*?)```", page)[1]
-        self.worker.wait("lake", lambda: output().endswith(expected), "the update and the delete")
+        self.worker.wait("lake", lambda: output() == expected, "the update and the delete")
         self.postgres.sql("TRUNCATE orders; INSERT INTO orders VALUES (3, 'cyd', 1)", "shop")
         self.worker.wait("lake", lambda: re.findall("ann|bob|cyd", output()) == ["cyd"], "the truncation")
         self.assertEqual(self.worker.warnings("lake"), "")

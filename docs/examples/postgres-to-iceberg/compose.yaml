@@ -62,7 +62,7 @@ services:
       - -euc
       - |
         curl --fail --silent --show-error --retry 60 --retry-delay 1 --retry-all-errors \
-          -X PUT --data 'Tables of the shop' http://s3:8888/buckets/lake/README
+          --output /dev/null -X PUT --data 'Tables of the shop' http://s3:8888/buckets/lake/README
         martlet connect --url http://connect:8083 apply /etc/connect/capture.properties /etc/connect/lake.properties
     volumes: [".:/etc/connect:ro"]
     depends_on:

@@ -1,3 +1,5 @@
+-- The next line hides the result of CREATE SECRET.
+.once /dev/null
 CREATE SECRET (
     TYPE s3, KEY_ID 'martlet', SECRET 'example-secret', ENDPOINT '127.0.0.1:8333', URL_STYLE 'path', USE_SSL false
 );
