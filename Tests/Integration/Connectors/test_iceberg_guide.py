@@ -64,6 +64,20 @@ class Examples(IcebergTestCase):
         self.assertEqual(self.assert_rows(rows).spec().fields, ())
         self.wait_for_warning("was created without partitions")
 
+    def test_transforms_give_schemaless_json_a_partition_by_time_and_a_double_column(self):
+        placed = TIME.replace(microsecond=0)
+        rows = [{"id": 1, "placed": placed, "price": 12}, {"id": 2, "placed": placed, "price": 12.5}]
+        self.write([row | {"placed": "2026-03-01T09:30:00Z"} for row in rows])
+        cast = {
+            "transforms": "time,cast",
+            "transforms.cast.type": "Cast$Value",
+            "transforms.cast.spec": "price:float64",
+        }
+        self.sink(example(PAGE, PARTITION_BY), example(PAGE, "transforms=time"), cast)
+        self.assertEqual(
+            [str(field.transform) for field in self.assert_rows(rows).spec().fields], ["day", "bucket[16]"]
+        )
+
     def test_without_evolution_a_field_that_has_no_column_causes_a_warning(self):
         self.catalog.create(self.topic, NUMBERED)
         self.write([{"id": 1, "extra": True}])
