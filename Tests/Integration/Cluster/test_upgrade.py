@@ -143,7 +143,8 @@ class Upgrade(MirrorTestCase):
         self.check_failover(contents)
         records = sum(map(len, contents["load"]))
         transactions = sum(bank.transfers for bank in self.workload.banks)
-        print(f"checked {records} records and {transactions} transactions with {self.binary}", flush=True)
+        audited = len(contents["audit"][0])
+        print(f"checked {records} records, {transactions} transfers and {audited} audit entries with {self.binary}")
         return point
 
     def test_rolling_upgrade_and_rollback_under_load_lose_no_records(self):

@@ -59,8 +59,10 @@ class Bank:
 
     PARTITIONS = 3
 
-    def __init__(self, cluster):
-        self.cluster, self.transfers, self.audited = cluster, 0, 0
+    def __init__(self, cluster, call_timeout=1):
+        """The default timeout, in seconds, ends the threads quickly after a test has killed the cluster. librdkafka
+        fails a transaction whose offset commit times out, so a bank that must survive restarts needs a longer one."""
+        self.cluster, self.call_timeout, self.transfers, self.audited = cluster, call_timeout, 0, 0
         self.is_stopped = False
         self.threads = []
 
@@ -80,16 +82,16 @@ class Bank:
         for thread in self.threads:
             thread.join(LIMIT)
 
-    def producer(self, name):
-        producer = Producer(client_settings(self.cluster, transactional_id=name, linger_ms=0))
+    def producer(self, name, **settings):
+        producer = Producer(client_settings(self.cluster, transactional_id=name, linger_ms=0, **settings))
         producer.init_transactions(LIMIT)
         return producer
 
     def finish(self, operation):
-        """Retries a transactional call with short timeouts, to tolerate a slow cluster but notice a stop quickly."""
+        """Retries a transactional call until it succeeds or the bank is stopped."""
         while not self.is_stopped:
             try:
-                return operation(1)
+                return operation(self.call_timeout)
             except KafkaException as error:
                 if not error.args[0].retriable():
                     raise
@@ -107,7 +109,9 @@ class Bank:
             time.sleep(0.02)
 
     def auditor(self):
-        producer = self.producer("auditor")
+        # After its group coordinator has stopped, librdkafka blocks in send_offsets_to_transaction until one of its
+        # connections opens or closes (librdkafka issues 5511 and 5456). The idle timeout closes a connection.
+        producer = self.producer("auditor", connections_max_idle_ms=3000)
         consumer = Consumer(
             client_settings(self.cluster, group_id="auditor", enable_auto_commit=False, auto_offset_reset="earliest")
         )

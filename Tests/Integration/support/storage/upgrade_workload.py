@@ -13,7 +13,7 @@ from support.storage.mirrors import raw_batches, write
 from support.storage.tiering import TIERED_TOPIC, value
 
 # The partition counts of the topics that the backup and the mirror copy.
-COPIED_TOPICS = {"load": 6, "ledger": Bank.PARTITIONS, "table": 1, "archive": 1}
+COPIED_TOPICS = {"load": 6, "ledger": Bank.PARTITIONS, "audit": 1, "table": 1, "archive": 1}
 COMPACTED = {"cleanup_policy": "compact", "segment_ms": 2000, "min_cleanable_dirty_ratio": 0.01}
 # More records than one segment of the tiered topic holds.
 RECORDS_PER_UPLOAD = 30
@@ -32,15 +32,28 @@ def live_keys(records):
 
 
 def read_contents(cluster):
-    """Returns the committed records of each copied topic by partition, and the offsets of the group `readers`.
+    """Returns the committed records of each copied topic by partition, and the offsets of two groups.
 
     Each cluster compacts by itself, so the compacted topic is reduced to its live keys.
     """
-    contents = {"readers": committed(cluster, "readers"), "table": live_keys(read(cluster, "table"))}
+    contents = {group: committed(cluster, group) for group in ("readers", "auditor")}
+    contents["table"] = live_keys(read(cluster, "table"))
     contents["load"] = read_topic(cluster.bootstrap, "load", COPIED_TOPICS["load"], LIMIT)
-    for topic in ("ledger", "archive"):
+    for topic in ("ledger", "audit", "archive"):
         contents[topic] = [read(cluster, topic, partition) for partition in range(COPIED_TOPICS[topic])]
     return contents
+
+
+def check_audit(contents):
+    """Checks that the auditor has copied exactly the entries below its committed offsets, and each of them once."""
+    partitions = enumerate(zip(contents["ledger"], contents["auditor"], strict=True))
+    expected = [
+        f"{partition}:{offset}".encode()
+        for partition, (entries, committed_offset) in partitions
+        for offset, _, _ in entries
+        if offset < committed_offset
+    ]
+    assert sorted(entry for _, _, entry in contents["audit"][0]) == sorted(expected)
 
 
 class UpgradeWorkload:
@@ -66,24 +79,26 @@ class UpgradeWorkload:
             producers.callback(load.stop)
             self.keyed = KeyedLoad(bootstrap, "table", keys=10, size=10, rate=10)
             producers.callback(self.keyed.stop)
-            bank = Bank(self.cluster)
+            bank = Bank(self.cluster, call_timeout=LIMIT)
             producers.callback(bank.stop)
-            bank.start(bank.teller)
+            bank.start(bank.teller, bank.auditor)
             self.loads.append(load)
             self.banks.append(bank)
             self.wait_for_progress()
             yield
             self.wait_for_progress()
         assert (load.failed, self.keyed.failed) == ([], [])
-        # A new producer aborts the transaction that the teller may have left open.
+        # A new producer aborts the transaction that its predecessor may have left open.
         bank.producer("teller")
+        bank.producer("auditor")
 
     def wait_for_progress(self):
         """Waits for further acknowledgements of each producer. One of five consecutive transfers is aborted."""
         bank = self.banks[-1]
-        transfers, updates = bank.transfers, self.keyed.count
+        transfers, audited, updates = bank.transfers, bank.audited, self.keyed.count
         self.loads[-1].wait_acknowledged(500, LIMIT)
         eventually(lambda: bank.transfers >= transfers + 5, "further transactions")
+        eventually(lambda: bank.audited > audited, "a further transactional offset commit")
         eventually(lambda: self.keyed.count >= updates + self.keyed.keys, "an update of each key")
 
     def write_key(self, topic, key, data):
@@ -130,6 +145,7 @@ class UpgradeWorkload:
         assert contents["readers"] == [len(self.loads)]
         compare(self.loads, contents["load"])
         self.check_transactions(contents["ledger"])
+        check_audit(contents)
         self.keyed.check(newest_in(contents["table"].items()))
         assert {key for key in contents["table"] if key.startswith(b"once")} == self.kept_keys
         eventually(self.is_expired_key_gone, "each replica to remove the key whose tombstone has expired")
