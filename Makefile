@@ -405,7 +405,7 @@ differential: ## run generated histories on the Apache Kafka in KAFKA_HOME and o
 	  $(PYTEST) --capture=no --time-limit=14400 --binary=$(or $(BINARY),$(TESTED)) Tests/Interop/test_differential.py
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
-upgrade-drill: $(if $(BINARY),,build) python ## run a rolling upgrade from FROM=commit to this build and back, under load; PREVIOUS_BINARY=path and BINARY=path skip compiling
+upgrade-drill: $(if $(BINARY),,build) python ## upgrade from FROM=commit to this build and back, under load; PROCEDURE=Rolling or StopAll; PREVIOUS_BINARY=path and BINARY=path skip compiling
 	@test -n "$(FROM)$(PREVIOUS_BINARY)" \
 	  || { echo "FROM or PREVIOUS_BINARY is required. Usage: make upgrade-drill FROM=COMMIT" >&2; exit 1; }
 	previous='$(abspath $(PREVIOUS_BINARY))'; \
@@ -419,7 +419,8 @@ upgrade-drill: $(if $(BINARY),,build) python ## run a rolling upgrade from FROM=
 	  fi; \
 	fi; \
 	MARTLET_PREVIOUS_BINARY=$$previous \
-	  $(PYTEST) --capture=no --binary=$(or $(BINARY),$(BUILD)/release/martlet) Tests/Integration/Cluster/test_upgrade.py
+	  $(PYTEST) --capture=no --binary=$(or $(BINARY),$(BUILD)/release/martlet) \
+	  Tests/Integration/Cluster/test_upgrade.py$(if $(PROCEDURE),::$(PROCEDURE)Upgrade)
 
 cluster: quick ## run three nodes in the foreground, starting at localhost:9092; Ctrl-C stops them
 	$(QUICK_BUILD)/martlet up

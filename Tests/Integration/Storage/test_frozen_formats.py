@@ -14,6 +14,7 @@ from support.cluster import run
 from support.cluster_state import TIMEOUT, differences
 from support.storage.frozen_formats import (
     ARCHIVES,
+    DISCARDED_FILE_EVENTS,
     PASSWORD,
     USER,
     new_cluster,
@@ -26,8 +27,7 @@ from support.storage.set_aside import entries, exported, restart, write
 
 # The bucket's owner object has the port of the node that wrote the archive, and the test's node may have another port.
 MOVED_NODE = "remoteLogOperationFailed operation=confirmOwner .* has no broker at this broker's address"
-# Recovery logs these events if it cannot use one of the files, and then continues without that file.
-DISCARDED_FILES = f"manifestRebuilt|journalIncomplete|checkpointCorrupt|logUnconfirmed| ERROR (?!{MOVED_NODE})"
+DISCARDED_FILES = f"{DISCARDED_FILE_EVENTS}| ERROR (?!{MOVED_NODE})"
 
 
 class FrozenFormats(unittest.TestCase):

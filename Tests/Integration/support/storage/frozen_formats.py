@@ -13,6 +13,8 @@ from support.storage.tiering import tiering_settings
 ARCHIVES = pathlib.Path(__file__).resolve().parents[2] / "Storage" / "FrozenFormats"
 CENTURY_MS = 100 * 365 * 86_400_000
 USER, PASSWORD, GROUP = "alice", "alice-secret", "billing"
+# Recovery logs these events if it cannot use one of the files, and then continues without that file.
+DISCARDED_FILE_EVENTS = "manifestRebuilt|journalIncomplete|checkpointCorrupt|logUnconfirmed"
 
 
 def new_cluster():

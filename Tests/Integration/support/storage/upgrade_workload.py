@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import pathlib
 
 from support.checker import Load, compare, read_topic
 from support.cluster_state import read_partition
@@ -136,6 +137,17 @@ class UpgradeWorkload:
         self.write_key("expiring", b"filler", "0:")
         replicas = (raw_batches(node, "expiring") for node in self.cluster.nodes.values())
         return not any(b"deleted" in batch for batches in replicas for batch in batches.values())
+
+    def has_record_only_in_journal(self):
+        """Whether an acknowledged record of the plain topic is in no segment file of the stopped nodes."""
+        load = self.loads[-1]
+
+        def is_in_segment(partition):
+            newest = f"{load.name}:{max(load.acknowledged[partition].copy())}".encode()
+            segments = pathlib.Path(self.cluster.directory).glob(f"node-*/data/load-{partition}/*.log")
+            return any(newest in segment.read_bytes() for segment in segments)
+
+        return not all(map(is_in_segment, range(load.partitions)))
 
     def check(self):
         """Compares the cluster with the acknowledgements, and returns the result of `read_contents`."""
