@@ -123,6 +123,8 @@ class Bank:
             producer.begin_transaction()
             for message in messages:
                 producer.produce("audit", f"{message.partition()}:{message.offset()}", partition=0)
+            # librdkafka can fail an assertion if the producer is destroyed while it adds a partition.
+            producer.flush(self.call_timeout)
             ends = {message.partition(): message.offset() + 1 for message in messages}
             offsets = [TopicPartition("ledger", partition, end) for partition, end in ends.items()]
             group = consumer.consumer_group_metadata()
