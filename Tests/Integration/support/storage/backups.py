@@ -103,7 +103,8 @@ class Bank:
             for step, amount in enumerate((-7, 7)):
                 partition = (self.transfers + step) % self.PARTITIONS
                 producer.produce("ledger", str(amount), f"{name}/{self.transfers}", partition)
-                producer.flush(1)
+                # The abort of a transaction to which no partition was added yet fails with INVALID_TXN_STATE.
+                producer.flush(self.call_timeout)
             self.finish(producer.abort_transaction if self.transfers % 5 == 4 else producer.commit_transaction)
             self.transfers += 1
             time.sleep(0.02)
