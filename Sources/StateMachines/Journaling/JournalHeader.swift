@@ -10,7 +10,8 @@ public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes of the journal file's header area.
     ///
     /// Each write of journal entries is also padded to a multiple of this size, so that the write covers only whole
-    /// pages. To write only a part of a page, the kernel may first have to read that page from the disk.
+    /// blocks of a file system with 4 KiB blocks. To write only a part of a block, the kernel may first have to read
+    /// that block from the disk.
     public static let blockSize = 4_096
     /// The smallest capacity in bytes of a usable ring buffer.
     public static let capacityMin = 16 * blockSize
