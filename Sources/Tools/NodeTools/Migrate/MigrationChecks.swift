@@ -9,9 +9,6 @@ internal import ToolKit
 /// The rules of `martlet migrate check`, as pure functions from a cluster's state to findings. An error blocks the
 /// migration. A warning describes downtime, a lost function or a check that could not run. A note describes a change.
 enum MigrationChecks {
-    /// Kafka 4.0-IV0. A broker that does not support this level is older than Kafka 4.
-    private static let firstLevelOfKafka4: Int16 = 22
-
     /// The defaults of the topic configs that Kafka 4 has removed, or for which Kafka 3 accepts more values.
     static let kafka3TopicDefaults = [
         "message.downconversion.enable": "true",
@@ -71,11 +68,8 @@ enum MigrationChecks {
     /// Checks the nodes' releases, and whether the nodes can be stopped one at a time.
     static func nodes(_ status: MigrationStatus) -> [HealthFinding] {
         var findings: [HealthFinding] = []
-        let old = status.nodes.filter {
-            guard case .kafka(let level?) = $0.implementation else { return false }
-            return level < firstLevelOfKafka4
-        }
-        if !old.isEmpty, status.nodes.count > 1 {
+        let old = status.nodesThatPreventRollingReplacement
+        if !old.isEmpty {
             findings.append(
                 HealthFinding(
                     .error, "kafka-version",
@@ -83,6 +77,20 @@ enum MigrationChecks {
                     evidence: abbreviatedList(
                         old.map { "node \($0.id.rawValue): \($0.implementation.title)" }),
                     remedies: Remedy.forKafka3Cluster))
+        }
+        let unknown = status.nodes.compactMap { node -> String? in
+            guard case .unknown(let reason) = node.implementation else { return nil }
+            return "node \(node.id.rawValue): \(reason)"
+        }
+        if !unknown.isEmpty {
+            findings.append(
+                HealthFinding(
+                    .warning, "not-checked",
+                    "The releases of some nodes are unknown, and Martlet cannot join a quorum of Kafka 3.",
+                    evidence: abbreviatedList(unknown),
+                    remedy: .repeatCheck(
+                        "from a host that reaches these nodes, with --controller-config if they need a login"
+                    )))
         }
         func evidence(permanent: Bool) -> String? {
             let reasons = status.nodes.flatMap { node in

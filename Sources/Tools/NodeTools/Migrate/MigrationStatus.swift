@@ -38,7 +38,9 @@ struct MigrationStatus: Sendable {
     let nodes: [Node]
     /// False if the quorum could not be described, in which case `nodes` lacks the dedicated controllers.
     let listsAllNodes: Bool
+}
 
+extension MigrationStatus {
     /// Determines for each node whether it can be stopped safely.
     ///
     /// - Parameters:
@@ -66,6 +68,11 @@ struct MigrationStatus: Sendable {
                     !(acceptsDowntime && $0.isPermanent)
                 })
         }
+    }
+
+    /// The nodes that run Kafka 3, unless the cluster has only one node. Martlet cannot join a quorum of Kafka 3.
+    var nodesThatPreventRollingReplacement: [Node] {
+        nodes.count > 1 ? nodes.filter(\.implementation.isKafka3) : []
     }
 
     /// Returns the verdict for one node, or the worst verdict of all nodes if `id` is nil.
@@ -106,6 +113,11 @@ struct MigrationStatus: Sendable {
         let migrated = nodes.count { $0.implementation == .martlet }
         let bound = nodes.contains { $0.implementation.name == "unknown" } ? "at least " : ""
         lines.append("Martlet runs on \(bound)\(migrated) of \(nodes.count) nodes.")
+        if !nodesThatPreventRollingReplacement.isEmpty {
+            lines.append(
+                "Do not replace one node at a time, because Martlet cannot join a quorum of Kafka 3. "
+                    + "To migrate, \(Remedy.forKafka3Cluster.text).")
+        }
         return lines + conclusion(for: id)
     }
 

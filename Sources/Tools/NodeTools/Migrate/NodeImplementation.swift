@@ -16,6 +16,14 @@ enum NodeImplementation: Hashable, Sendable {
             ? .martlet : .kafka(newestMetadataVersion: features[FeatureName.metadataVersion]?.max)
     }
 
+    /// Kafka 4.0-IV0. A node that does not support this level is older than Kafka 4.
+    private static let firstLevelOfKafka4: Int16 = 22
+
+    var isKafka3: Bool {
+        guard case .kafka(let level?) = self else { return false }
+        return level < Self.firstLevelOfKafka4
+    }
+
     /// The name for scripts.
     var name: String {
         switch self {

@@ -80,6 +80,32 @@ struct MigrationChecksTests {
         #expect(findings.map { $0.evidence.prefix { $0 != ":" } } == ["strict", "small"])
     }
 
+    private func status(_ implementations: [NodeImplementation]) -> MigrationStatus {
+        let nodes = implementations.enumerated().map { index, implementation in
+            MigrationStatus.Node(
+                id: BrokerID(Int32(index)), isBroker: true, isController: true,
+                isActiveController: false, implementation: implementation, obstacles: [])
+        }
+        return MigrationStatus(clusterID: "cluster", nodes: nodes, listsAllNodes: true)
+    }
+
+    @Test func `the check and the status reject a rolling replacement of several Kafka 3 nodes`() {
+        func outcome(_ levels: [Int16]) -> String {
+            let status = status(levels.map { .kafka(newestMetadataVersion: $0) })
+            let warns = status.lines(for: nil).contains { $0.contains("stop Kafka on all nodes") }
+            return "\(MigrationChecks.nodes(status).map(\.check)) \(warns)"
+        }
+        #expect(outcome([21, 22]) == #"["kafka-version"] true"#)
+        #expect(outcome([21]) == "[] false")
+        #expect(outcome([22, 22]) == "[] false")
+    }
+
+    @Test func `a node whose release is unknown causes a warning`() {
+        let findings = MigrationChecks.nodes(status([.martlet, .unknown(reason: "no route")]))
+        #expect(summary(findings) == "warning not-checked")
+        #expect(findings.map(\.evidence) == ["node 1: no route"])
+    }
+
     @Test func `a broker without a metadata version is in ZooKeeper mode`() {
         let versions = NodeApiVersions(
             entries: [], supportedFeatures: [:], finalizedFeatures: [:], finalizedEpoch: -1)
