@@ -76,10 +76,10 @@ class Container(unittest.TestCase):
             **variables,
         }
 
-    def start(self, environment):
+    def start(self, environment, *flags):
         log = open(os.path.join(self.directory, "log"), "ab")
         process = subprocess.Popen(
-            [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted],
+            [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted, *flags],
             env=environment,
             stdout=log,
             stderr=log,
@@ -100,9 +100,9 @@ class Container(unittest.TestCase):
         except (urllib.error.URLError, OSError):
             return False
 
-    def log(self):
+    def log(self, start=-3000):
         with open(os.path.join(self.directory, "log"), errors="replace") as file:
-            return file.read()[-3000:]
+            return file.read()[start:]
 
     def stop(self, process):
         process.send_signal(signal.SIGTERM)
@@ -153,6 +153,16 @@ class Container(unittest.TestCase):
         command = [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted]
         refused = subprocess.run(command, env=self.environment(), capture_output=True, text=True, timeout=60)
         self.assertRegex(refused.stderr, "in ZooKeeper.*would abandon this data")
+        metadata = os.path.join(self.directory, "metadata")
+        self.assertIn("in ZooKeeper", self.rejection(self.environment(KAFKA_METADATA_LOG_DIR=metadata)))
+        self.assertFalse(os.path.exists(metadata))
+
+    def test_a_cluster_id_that_differs_from_the_stored_id_is_reported_with_the_stored_id(self):
+        self.stop(self.start(self.environment(CLUSTER_ID="stored")))
+        environment = self.environment(CLUSTER_ID="other")
+        self.assertIn("CLUSTER_ID=stored", self.rejection(environment))
+        self.start(environment, "--launch", os.path.join(self.config, "server.properties"))
+        self.assertRegex(self.log(-100_000), "NOTICE: .* its storage, stored, instead of the configured ID other")
 
     def test_environment_variables_override_a_mounted_config_file(self):
         environment = self.environment()

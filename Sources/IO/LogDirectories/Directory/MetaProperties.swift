@@ -117,9 +117,9 @@ public struct MetaProperties: Hashable, Sendable {
     ) -> String? {
         if let clusterID, clusterID != expected {
             return """
-                \(directory) belongs to cluster \(clusterID), not to \(expected). Correct the cluster ID \
-                (--cluster-id, or CLUSTER_ID in a container), or mount the node's own disk. A start on a new or \
-                empty directory would abandon the records in this directory.
+                \(directory) belongs to cluster \(clusterID), not to \(expected). If this is the node's own disk, use \
+                its ID (--cluster-id \(clusterID), or CLUSTER_ID=\(clusterID) in a container). Otherwise, mount the \
+                node's own disk. A start on a new or empty directory would abandon the records in this directory.
                 """
         }
         if let nodeID, nodeID != node {

@@ -63,6 +63,10 @@ struct ContainerConfiguration {
         let isAppendix = file?.path == otherPaths[0] && file?.properties["process.roles"] == nil
         if file == nil || isAppendix || zooKeeperClaim != nil { try applyDefaults() }
         for directory in directories { try host.rejectHidden(directory) }
+        // The location is unknown here if the node uses the broker's default, or if a config provider supplies it.
+        if !directories.isEmpty, !directories.contains(where: { $0.contains("${") }) {
+            try host.rejectUnusedData(outside: directories, nodeID: nodeID)
+        }
         restoreListenerPrefixes()
         try loadBitnamiJAASFile()
         if !ignoresVariables, environment.hasBitnamiVariables { try applyBitnamiSecurity() }

@@ -17,6 +17,7 @@ struct ContainerHost {
     /// Returns a new random string that is fit for a password.
     var makeSecret: () -> String
 
+    private static let ownVolume = "/var/lib/kafka/data"
     private static let debeziumVolume = "/kafka/data"
 
     /// Returns the host name, mounts and files of the container or machine that this process runs in.
@@ -42,27 +43,56 @@ struct ContainerHost {
         }
     }
 
-    /// Returns the default for `log.dirs`. Each Kafka image has its own data directory; this is the one at which a
-    /// volume is mounted.
-    ///
-    /// The choice depends on the mounts rather than on the variable names, because compose files often mix the
-    /// variables of several images.
-    func dataDirectory(nodeID: String) -> String {
-        let layouts = [
+    /// The data directories of other images, each with the mount points that indicate it.
+    private var layouts: [(mountPoints: [String], directory: String)] {
+        [
             (["/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"], "/bitnami/kafka/data"),
             (["/kafka"], "/kafka/kafka-logs-\(hostName)"),
             (["/tmp/kraft-combined-logs"], "/tmp/kraft-combined-logs"),
             (["/tmp/kafka-logs"], "/tmp/kafka-logs"),
         ]
+    }
+
+    /// Returns the data directories of all images that are in a volume and that a node has formatted.
+    private func formattedDirectories(nodeID: String) -> [String] {
+        let known =
+            ["\(Self.debeziumVolume)/\(nodeID)"] + layouts.map(\.directory) + [Self.ownVolume]
+        return known.filter { path in
+            mountPoints.contains { (path + "/").hasPrefix($0 + "/") } && isFormatted(path)
+        }
+    }
+
+    private func isFormatted(_ directory: String) -> Bool { exists(directory + "/meta.properties") }
+
+    /// Returns the default for `log.dirs`. Each Kafka image has its own data directory; this is the one that has data,
+    /// or else the one at which a volume is mounted.
+    ///
+    /// The choice depends on the volumes rather than on the variable names, because compose files often mix the
+    /// variables of several images.
+    func dataDirectory(nodeID: String) -> String {
         // The image declares Debezium's volume as well as its own, so both paths are always mount points.
-        let (own, debezium) = ("/var/lib/kafka/data", Self.debeziumVolume)
+        let (own, debezium) = (Self.ownVolume, Self.debeziumVolume)
         let isOnlyNamedVolume =
             mountPoints.contains(debezium) && !anonymousVolumes.contains(debezium)
             && anonymousVolumes.contains(own)
-        if isOnlyNamedVolume || exists("\(debezium)/\(nodeID)/meta.properties") {
-            return "\(debezium)/\(nodeID)"
-        }
-        return layouts.first { !mountPoints.isDisjoint(with: $0.0) }?.1 ?? own
+        let mounted =
+            isOnlyNamedVolume
+            ? "\(debezium)/\(nodeID)"
+            : layouts.first { !mountPoints.isDisjoint(with: $0.mountPoints) }?.directory ?? own
+        return isFormatted(mounted)
+            ? mounted : formattedDirectories(nodeID: nodeID).first ?? mounted
+    }
+
+    /// Throws if none of a node's directories is formatted, but the data directory of another image is. Some images
+    /// ignore a variable that names a log directory, so the node would start without the data that Kafka has written.
+    func rejectUnusedData(outside directories: [String], nodeID: String) throws(ToolFailure) {
+        guard !directories.contains(where: isFormatted),
+            let found = formattedDirectories(nodeID: nodeID).first
+        else { return }
+        throw .failed(
+            "\(found) has the data of a Kafka node, but the log directory is "
+                + "\(directories.joined(separator: ",")), which is not formatted. Nothing was changed. Set "
+                + "KAFKA_LOG_DIRS=\(found). To abandon that data instead, remove its volume.")
     }
 
     /// Throws if the anonymous volume at `/kafka/data` hides a part of a log directory in a volume at `/kafka`.
@@ -82,7 +112,7 @@ struct ContainerHost {
                     + "/kafka/data. \(remedy) Also remove the empty directory `data`, which the "
                     + "container engine has created in the volume and which Kafka would reject.")
         }
-        guard (path + "/").hasPrefix(Self.debeziumVolume + "/"), !exists(path + "/meta.properties")
+        guard (path + "/").hasPrefix(Self.debeziumVolume + "/"), !isFormatted(path)
         else { return }
         throw .failed(
             "The log directory \(path) cannot be used, because this image declares a volume at "

@@ -72,10 +72,14 @@ package enum ContainerStartCommand: Tool {
             }
         }
         for notice in configuration.notices { host.output.error("NOTICE: \(notice)") }
+        var clusterID = configuration.environment.clusterID ?? storedClusterID ?? defaultClusterID
         // Between `configure` and `launch`, scripts for Confluent's image format the storage with an ID of their own.
-        let clusterID =
-            (arguments.has("launch") ? storedClusterID : nil) ?? configuration.environment.clusterID
-            ?? storedClusterID ?? defaultClusterID
+        if arguments.has("launch"), let storedClusterID, storedClusterID != clusterID {
+            host.output.error(
+                "NOTICE: The node uses the cluster ID of its storage, \(storedClusterID), instead of the "
+                    + "configured ID \(clusterID).")
+            clusterID = storedClusterID
+        }
         let code = await StorageTool.execute(
             ["format", "--ignore-formatted", "--config", file]
                 + ["--cluster-id=\(clusterID)"]
@@ -190,25 +194,31 @@ package enum ContainerStartCommand: Tool {
         { throw .failed("\(file): \(error.description)") }
     }
 
-    /// The cluster ID in the metadata directory, or nil if that directory is not formatted.
+    /// Returns the cluster ID in the metadata directory, or nil if that directory is not formatted.
+    ///
+    /// - Throws: if any directory belongs to a broker in ZooKeeper mode.
     private static func storedClusterID(
         _ node: NodeConfiguration, _ host: ToolContext
     ) throws(ToolFailure) -> String? {
-        let directory = node.metadataDirectory
-        let stored: MetaProperties?
-        do { stored = try MetaProperties.read(in: directory, on: host.fileSystem) } catch {
-            throw .failed("\(directory) cannot be used: \(error). Check its owner and permissions.")
-        }
         // A broker that has migrated to KRaft may keep version 0, but it has a metadata log.
-        let metadataLog = SnapshotStore(in: directory, on: host.fileSystem).directory
-        guard stored?.version != 0 || host.fileSystem.exists(metadataLog) else {
-            throw .failed(
-                "\(directory) holds the data of a broker whose metadata is in ZooKeeper, which "
-                    + "Martlet cannot read. Nothing was changed. To keep the data, migrate the cluster "
-                    + "to KRaft with Kafka 3.9 first. To start without the data, mount a new volume in "
-                    + "place of this volume, which would abandon this data.")
+        let metadataLog = SnapshotStore(in: node.metadataDirectory, on: host.fileSystem).directory
+        var clusterID: String?
+        for directory in node.directories {
+            let stored: MetaProperties?
+            do { stored = try MetaProperties.read(in: directory, on: host.fileSystem) } catch {
+                throw .failed(
+                    "\(directory) cannot be used: \(error). Check its owner and permissions.")
+            }
+            guard stored?.version != 0 || host.fileSystem.exists(metadataLog) else {
+                throw .failed(
+                    "\(directory) holds the data of a broker whose metadata is in ZooKeeper, which "
+                        + "Martlet cannot read. Nothing was changed. To keep the data, migrate the cluster "
+                        + "to KRaft with Kafka 3.9 first. To start without the data, mount a new volume in "
+                        + "place of this volume, which would abandon this data.")
+            }
+            if directory == node.metadataDirectory { clusterID = stored?.clusterID }
         }
-        return stored?.clusterID
+        return clusterID
     }
 
     /// Throws if initialization scripts are mounted. Bitnami's image runs such scripts before the broker starts. They

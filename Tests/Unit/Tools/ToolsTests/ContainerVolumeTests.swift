@@ -89,6 +89,39 @@ struct ContainerVolumeTests {
         }
     }
 
+    @Test(arguments: [
+        ("/tmp/kraft-combined-logs", "/var/lib/kafka/data"), ("/bitnami", "/var/lib/kafka/data"),
+        ("/tmp", "/tmp/kraft-combined-logs"), ("/tmp", "/tmp/kafka-logs"),
+    ])
+    func `the default log directory is the formatted one, whichever other volume is mounted`(
+        mount: String, formatted: String
+    ) {
+        let host = ContainerHost.example(
+            files: [formatted + "/meta.properties": ""], mounts: declaredVolumes.union([mount]),
+            anonymousVolumes: declaredVolumes)
+        #expect(host.dataDirectory(nodeID: "1") == formatted)
+    }
+
+    @Test func `an unformatted log directory is rejected if another image's directory has data`() {
+        func rejection(_ variable: String, formatted: [String]) -> String {
+            let files = Dictionary(
+                uniqueKeysWithValues: formatted.map { ($0 + "/meta.properties", "") })
+            do {
+                _ = try ContainerConfiguration(
+                    variables: [variable: "/data"], mountedPaths: [],
+                    host: .example(files: files, mounts: declaredVolumes))
+                return ""
+            } catch { return "\(error)" }
+        }
+        for (variable, used) in [
+            ("KAFKA_LOG_DIR", "/var/lib/kafka/data"), ("KAFKA_LOG_DIRS", "/kafka/data/1"),
+        ] {
+            #expect(rejection(variable, formatted: [used]).contains("Set KAFKA_LOG_DIRS=\(used)."))
+            #expect(rejection(variable, formatted: [used, "/data"]) == "")
+            #expect(rejection(variable, formatted: []) == "")
+        }
+    }
+
     @Test func `a log directory is rejected if an anonymous volume hides it in a volume at /kafka`()
     {
         func isRejected(_ directory: String, files: [String: String] = [:]) -> Bool {
