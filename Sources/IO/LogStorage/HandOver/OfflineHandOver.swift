@@ -204,7 +204,11 @@ public struct OfflineHandOver {
         let unpromoted = orphans.filter { directory.fileSystem.exists($0.path) }
         try renameAsStray(closing.unusableLogs, in: directory, .missingTopicID)
         try renameAsStray(unpromoted, in: directory, .acceptedLoss)
-        try setAsideStrayLogs(in: directory)
+        // Kafka opens stray logs at startup, and takes the directory offline if one has a partly written file.
+        let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
+        _ = try onDisk { () throws(FileError) in
+            try store.moveStrayLogsIn(now: now, uniqueID: random)
+        }
         try closing.writeCheckpoints()
         let removable = SwapEvidence(in: contents.values)
             .removable(
@@ -253,18 +257,6 @@ public struct OfflineHandOver {
             RemovalPolicy.decideInRecovery(on: nil, in: name, reason, report: reportRemoval)
             let stray = LogDirectoryName.stray(name, UUID.random(random))
             _ = try PartitionLog.rename(path, to: stray, on: directory.fileSystem)
-        }
-    }
-
-    /// Moves all stray logs into the set-aside store. A log is stray if its replica is not assigned to this broker, but
-    /// its deletion has not been requested.
-    ///
-    /// The move is necessary because Apache Kafka opens stray logs at startup. If a stray log has a partly written
-    /// file, Kafka takes the whole log directory offline.
-    private func setAsideStrayLogs(in directory: LogDirectory) throws(LogError) {
-        let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
-        _ = try onDisk { () throws(FileError) in
-            try store.moveStrayLogsIn(now: now, uniqueID: random)
         }
     }
 

@@ -43,6 +43,7 @@ package final class LogDirectoryHandle: Sendable {
     private let storedEmptyLogs = Mutex<Set<TopicPartition>>([])
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
+    private let strayLogLock = Mutex(())
 
     /// Creates the handle of one log directory.
     ///
@@ -63,6 +64,16 @@ package final class LogDirectoryHandle: Sendable {
         self.background = background
     }
 
+    /// Moves the directory's stray logs into its set-aside store. Blocks on disk I/O. A periodic scan and the shutdown
+    /// may call this method at the same time.
+    func setAsideStrayLogs(_ node: Node, now: Timestamp) throws(FileError) {
+        let store = SetAsideStore(in: path, on: node.world.fileSystem)
+        let entries = try strayLogLock.withLock { _ throws(FileError) in
+            try store.moveStrayLogsIn(now: now) { node.world.entropy.next() }
+        }
+        for entry in entries { node.log.recordsSetAside(entry) }
+    }
+
     private static let syncRetryBackoff = Duration.seconds(1)
 
     /// Schedules an fsync of the log directory itself. All calls that are made before the fsync starts share that
@@ -71,7 +82,7 @@ package final class LogDirectoryHandle: Sendable {
     {
         guard !isSyncDue.exchange(true, ordering: .acquiringAndReleasing) else { return }
         background.perform { [self] in
-            isSyncDue.store(false, ordering: .releasing)
+            _ = isSyncDue.exchange(false, ordering: .acquiringAndReleasing)
             do throws(FileError) {
                 try node.world.fileSystem.syncDirectory(path)
             } catch {

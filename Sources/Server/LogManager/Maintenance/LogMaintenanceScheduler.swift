@@ -343,7 +343,7 @@ package final class LogMaintenanceScheduler {
         _ epoch: BrokerEpoch, _ result: CheckpointOffsetCollector.Result,
         _ done: @escaping @Sendable () -> Void
     ) {
-        let (node, handles) = (node, directories.map(\.handle))
+        let (node, handles, now) = (node, directories.map(\.handle), loop.wallTime)
         let me = LoopBound(self, on: loop)
         var missing = directories.count
         let last = LoopBound(
@@ -368,6 +368,8 @@ package final class LogMaintenanceScheduler {
                     try open.handle.emptyClosedJournal(node)
                     try onDisk { () throws(FileError) in
                         try open.directory.markCleanShutdown(brokerEpoch: epoch)
+                        // Kafka before 3.6.1 exits if it finds a stray log.
+                        try open.handle.setAsideStrayLogs(node, now: now)
                     }
                     let obstacles = try open.directory.removeGuard(
                         afterClosing: closedLogs, unless: result.obstacles[id] ?? [],

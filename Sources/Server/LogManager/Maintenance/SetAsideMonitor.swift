@@ -75,9 +75,8 @@ package final class SetAsideMonitor: Sendable {
         let changeCount = registry.changeCount
         if changeCount != state.changeCount {
             state.names = nil
-            withStore(of: directory) { store throws(FileError) in
-                let strays = try store.moveStrayLogsIn(now: now) { node.world.entropy.next() }
-                for entry in strays { node.log.recordsSetAside(entry) }
+            withStore(of: directory) { _ throws(FileError) in
+                try directory.setAsideStrayLogs(node, now: now)
                 state.changeCount = changeCount
             }
         }
