@@ -213,11 +213,23 @@ enum ServerStart {
         return { server.adopt($0) }
     }
 
+    private static func makeCheck(
+        _ configuration: NodeConfiguration, isExhaustive: Bool,
+        skipped: @escaping @Sendable (_ directory: String, _ cause: String) -> Void
+    ) -> CompatibilityCheck {
+        let fileSystem = LinuxFileSystem()
+        return CompatibilityCheck(
+            configuration, on: fileSystem, isExhaustive: isExhaustive,
+            checkAccess: { (path, writes) throws(FileError) in
+                try fileSystem.checkAccess(to: path, writes: writes)
+            }, skipped: skipped)
+    }
+
     /// Throws if this build cannot serve the node's directories or its cluster. Nothing is written.
     private static func checkCompatibility(
         _ configuration: NodeConfiguration, _ transport: LinuxTransport, log: Log
     ) throws {
-        let check = CompatibilityCheck(configuration, on: LinuxFileSystem()) { directory, cause in
+        let check = makeCheck(configuration, isExhaustive: false) { directory, cause in
             log.debug("compatibilityCheckSkipped", ["directory": directory, "cause": cause])
         }
         try check.checkDirectories()
@@ -236,7 +248,7 @@ enum ServerStart {
     /// Runs the startup checks that neither write, lock nor connect, so that Kafka may be running on the directories.
     static func dryRun(_ configuration: NodeConfiguration) -> StartupDryRun {
         let skipped = Mutex<[String]>([])
-        let check = CompatibilityCheck(configuration, on: LinuxFileSystem()) { directory, cause in
+        let check = makeCheck(configuration, isExhaustive: true) { directory, cause in
             skipped.withLock { $0.append("\(directory): \(cause)") }
         }
         var rejection: String?

@@ -31,6 +31,13 @@ public final class LinuxFileSystem: FileSystem {
         return unsafe stat(path, &fileStatus) == 0
     }
 
+    /// Throws unless this process may read `path` and, if `writes` is true, also write it. Nothing is opened.
+    public func checkAccess(to path: String, writes: Bool) throws(FileError) {
+        guard unsafe faccessat(AT_FDCWD, path, writes ? R_OK | W_OK : R_OK, AT_EACCESS) == 0 else {
+            throw lastError(writes ? "write" : "read", path)
+        }
+    }
+
     /// Returns a text that identifies a directory until the machine is rebooted, and that differs for every copy of
     /// the directory. The text consists of the kernel's boot ID, the device number and the inode number.
     public func identity(ofDirectory path: String) throws(FileError) -> String {

@@ -12,9 +12,9 @@ public import ServerCore
 /// cluster (docs/design/storage.md). The check runs before `BrokerServer.start` and writes nothing, not even a lock
 /// file, so the previous software can still use the directories after a rejection.
 ///
-/// `martlet migrate check` runs the same check. It covers the identity of the directories, unsupported contents, and
-/// corruption of Kafka's metadata files. It leaves other unreadable and corrupt files to the normal startup, which can
-/// repair them or take a directory offline.
+/// `martlet migrate check` runs the same check. It covers the identity, the permissions and the layout of the
+/// directories, unsupported contents, and corruption of the metadata files. It leaves other unreadable and corrupt
+/// files to the normal startup, which can repair them or take a directory offline.
 public struct CompatibilityCheck: Sendable {
     /// How long a node waits for a controller's feature levels if the controllers neither respond nor refuse the
     /// connection. A first start on Kafka's directories waits longer.
@@ -25,18 +25,26 @@ public struct CompatibilityCheck: Sendable {
 
     private let configuration: NodeConfiguration
     private let fileSystem: any FileSystem
+    private let isExhaustive: Bool
+    private let permissions: PermissionScan
     private let skipped: @Sendable (_ directory: String, _ cause: String) -> Void
     /// The log directories that Apache Kafka was the last to use. Only their partition logs are examined, so a normal
     /// restart reads no partition log.
     private let kafkaDirectories: [String]
 
-    /// - Parameter skipped: Called for each directory that cannot be examined completely.
+    /// - Parameters:
+    ///   - isExhaustive: If true, the check also examines the metadata log, the snapshots and the permissions of the
+    ///     partition logs in a directory that Martlet was the last to use. A normal restart does not spend that time.
+    ///   - skipped: Called for each directory that cannot be examined completely.
     public init(
-        _ configuration: NodeConfiguration, on fileSystem: any FileSystem,
+        _ configuration: NodeConfiguration, on fileSystem: any FileSystem, isExhaustive: Bool,
+        checkAccess: @escaping PermissionScan.AccessCheck,
         skipped: @escaping @Sendable (_ directory: String, _ cause: String) -> Void
     ) {
         self.configuration = configuration
         self.fileSystem = fileSystem
+        self.isExhaustive = isExhaustive
+        permissions = PermissionScan(fileSystem: fileSystem, checkAccess: checkAccess)
         self.skipped = skipped
         kafkaDirectories = configuration.logDirectories.filter { path in
             do throws(LogError) {
@@ -56,8 +64,11 @@ public struct CompatibilityCheck: Sendable {
         try checkKRaftMode()
         var validator = LogDirectoryValidator(configuration, fileSystem, directoryFailed: skipped)
         do { try validator.validate() } catch { throw Self.rejection(error.description) }
+        try checkPermissions()
+        try checkMetadataLocation()
         try checkMetadata()
         guard configuration.isBroker else { return }
+        try checkPlacementOfKafkasLogs()
         for path in kafkaDirectories {
             var problem: String?
             do throws(LogError) {
@@ -88,6 +99,70 @@ public struct CompatibilityCheck: Sendable {
         }
     }
 
+    /// Rejects the node if it may not use its metadata directory or any of its log directories. As in Kafka, the node
+    /// starts without another such directory.
+    private func checkPermissions() throws(StartError) {
+        var denied: [String: String] = [:]
+        for path in configuration.directories {
+            do throws(FileError) {
+                try permissions.run(
+                    in: path, includesPartitions: isExhaustive || kafkaDirectories.contains(path))
+            } catch {
+                let problem = LogDirectory.errorMessage(for: .file(error), at: path)
+                denied[path] = problem
+                let hasNoLogDirectory = configuration.logDirectories.allSatisfy {
+                    denied[$0] != nil
+                }
+                if path == configuration.metadataDirectory || hasNoLogDirectory {
+                    throw Self.rejection(problem)
+                }
+                skipped(path, "\(problem) Otherwise, the node takes this directory offline.")
+            }
+        }
+    }
+
+    /// Rejects a metadata log outside the metadata directory, as Kafka does. The node would ignore that log and start
+    /// with an empty log, for example after the order of `log.dirs` has changed.
+    private func checkMetadataLocation() throws(StartError) {
+        for path in configuration.logDirectories where path != configuration.metadataDirectory {
+            let log = SnapshotStore(in: path, on: fileSystem).directory
+            guard fileSystem.exists(log) else { continue }
+            throw Self.rejection(
+                "\(log) is a metadata log, but the node's metadata directory is "
+                    + "\(configuration.metadataDirectory). If that log is the node's current metadata log, set "
+                    + "metadata.log.dir=\(path). If it is an old copy, move it out of the log directory."
+            )
+        }
+    }
+
+    /// Rejects partition logs of Kafka that the node could not serve because of their place: two logs of one partition,
+    /// which Kafka rejects too, and logs whose metadata no controller has.
+    private func checkPlacementOfKafkasLogs() throws(StartError) {
+        var places: [TopicPartition: String] = [:]
+        // A directory with a guard belongs to a Martlet node that crashed before its first checkpoint.
+        for path in kafkaDirectories where !KafkaGuard(in: path, on: fileSystem).exists {
+            var logs: [(partition: TopicPartition, path: String)] = []
+            do throws(LogError) { logs = try LogDirectory.logs(in: path, on: fileSystem) } catch {
+                skipped(path, "\(error)")
+            }
+            for (name, log) in logs where log == PathName.join(path, name.description) {
+                guard let other = places.updateValue(log, forKey: name) else { continue }
+                throw Self.rejection(LoadedLog.errorMessage(ofDuplicates: name, at: [other, log]))
+            }
+        }
+        let directory = configuration.metadataDirectory
+        let metadataLog = SnapshotStore(in: directory, on: fileSystem).directory
+        guard !places.isEmpty, configuration.staticVoters.map(\.id) == [configuration.nodeID],
+            configuration.settings.flag("controller.quorum.wait.for.all.voters"),
+            !fileSystem.exists(metadataLog),
+            !fileSystem.exists(PathName.join(directory, QuorumMarkerName.restored))
+        else { return }
+        throw Self.rejection(
+            "This node has partition logs and is the only controller, but \(metadataLog) does not exist. Mount "
+                + "the disk that has the metadata log, or correct metadata.log.dir. "
+                + "\(Remedy.electWithoutMetadata).")
+    }
+
     private func checkMetadata() throws(StartError) {
         let path = configuration.metadataDirectory
         let found: MetadataIncompatibility?
@@ -101,7 +176,8 @@ public struct CompatibilityCheck: Sendable {
         }
         if let found { throw Self.rejection(Self.message(for: found, in: path)) }
         do throws(MetadataStoreError) {
-            try MetadataStore.checkKafkaFiles(of: configuration, on: fileSystem)
+            try MetadataStore.checkFiles(
+                of: configuration, on: fileSystem, isExhaustive: isExhaustive)
         } catch {
             if case .log(.file) = error { return skipped(path, error.description) }
             throw Self.rejection(error.description)

@@ -9,11 +9,13 @@ import json
 import os
 import pathlib
 import re
+import shutil
+import subprocess
 import tarfile
 import unittest
 
 from support.clients.raw_client import until
-from support.cluster import Cluster, run
+from support.cluster import BINARY, Cluster, run
 from support.cluster_state import (
     DESCRIPTIONS,
     RECORDED_SETTINGS,
@@ -28,6 +30,16 @@ ARCHIVES = sorted(glob.glob(os.path.join(os.path.dirname(os.path.abspath(__file_
 
 def archive_of(release, stop="stopped"):
     return next(path for path in ARCHIVES if re.fullmatch(rf"{release}\.\d+-static-{stop}.*", os.path.basename(path)))
+
+
+def flip_bit(file):
+    data = bytearray(file.read_bytes())
+    data[70] ^= 1
+    file.write_bytes(data)
+
+
+def replace(old, new):
+    return lambda file: file.write_text(re.sub(old, new, file.read_text()))
 
 
 class RecordedDirectories(unittest.TestCase):
@@ -132,33 +144,115 @@ class Kafka3Directories(RecordedDirectories):
         self.assertEqual({json.loads(key)["type"] for key, _ in records}, {"1", "2"})
         self.assertEqual({json.loads(value)["version"] for _, value in records if value != "<DELETE>"}, {"3"})
 
+    def test_a_clean_stop_leaves_no_stray_log_that_kafka_3_3_would_reject(self):
+        node = self.start(archive_of("3.3")).nodes[1]
+        root = pathlib.Path(node.directory)
+        # The node does not know of this stray log, like one that is renamed after the last periodic scan.
+        name = f"gone-0.{'0' * 32}-stray"
+        shutil.copytree(root / "data-1/recorded-records-0", root / "gone")
+        os.rename(root / "gone", root / "data-1" / name)
+        self.assertEqual(node.terminate(), 0)
+        self.assertEqual(list(root.glob("data-*/*-stray")), [])
+        self.assertEqual(len(list(root.glob("data-1/*set-aside*/*/gone-0"))), 1)
+
+
+class UnusableDirectories(RecordedDirectories):
+    METADATA = "data-0/__cluster_metadata-0"
+    CORRUPT_METADATA = (
+        ("data-0/bootstrap.checkpoint", flip_bit, "bootstrap.checkpoint is corrupt"),
+        (f"{METADATA}/quorum-state", replace("leaderEpoch", '"'), "quorum-state is corrupt"),
+        (f"{METADATA}/*.checkpoint", flip_bit, "abandons all records"),
+        (f"{METADATA}/*.log", flip_bit, "valid records follow"),
+    )
+
+    def damage(self, node, pattern, damage):
+        files = list(pathlib.Path(node.directory).glob(pattern))
+        self.assertTrue(files)
+        for file in files:
+            damage(file)
+
+    def run_as(self, node, *arguments):
+        return subprocess.run([*node.prefix, BINARY, *arguments], capture_output=True, text=True, timeout=60)
+
+    def assert_rejected(self, node, cause, is_unchanged=True):
+        before = fingerprint(node.directory)
+        checked = self.run_as(node, "migrate", "check", "--config", node.config)
+        self.assertEqual(checked.returncode, 3, checked.stdout)
+        refused = self.run_as(node, "server-start", node.config)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn(cause, refused.stderr)
+        if is_unchanged:
+            self.assertEqual(fingerprint(node.directory), before)
+
     def test_a_directory_that_cannot_be_used_is_blocked_by_the_check_and_stays_unchanged(self):
-        def replace(old, new):
-            return lambda file: file.write_text(re.sub(old, new, file.read_text()))
+        def copy_to_first_directory(log):
+            shutil.copytree(log, log.parent.parent / "data-0" / log.name)
 
-        def flip_bit(file):
-            data = bytearray(file.read_bytes())
-            data[70] ^= 1
-            file.write_bytes(data)
-
-        metadata = "data-0/__cluster_metadata-0"
         for pattern, damage, cause in [
             ("data-1/meta.properties", os.remove, "is not formatted"),
             ("data-1/meta.properties", replace("node.id=1", "node.id=2"), "belongs to node 2"),
             ("data-1/meta.properties", replace("cluster.id=", "cluster.id=x"), "would abandon the records"),
             ("data-*/meta.properties", replace("version=", f"directory.id={'x' * 21}A\nversion="), "same directory.id"),
-            ("data-0/bootstrap.checkpoint", flip_bit, "bootstrap.checkpoint is corrupt"),
-            (f"{metadata}/quorum-state", replace("leaderEpoch", '"'), "quorum-state is corrupt"),
-            (f"{metadata}/*.checkpoint", flip_bit, "abandons all records"),
-            (f"{metadata}/*.log", flip_bit, "valid records follow"),
+            ("data-1/recorded-records-0", copy_to_first_directory, "has duplicate logs"),
+            (self.METADATA, shutil.rmtree, "is the only controller"),
+            *self.CORRUPT_METADATA,
         ]:
             with self.subTest(cause):
                 node = self.extract(archive_of("3.6")).nodes[1]
-                for file in pathlib.Path(node.directory).glob(pattern):
-                    damage(file)
-                before = fingerprint(node.directory)
-                self.assertEqual(run("migrate", "check", "--config", node.config, check=False).returncode, 3)
-                refused = run("server-start", node.config, check=False)
-                self.assertEqual(refused.returncode, 1)
-                self.assertIn(cause, refused.stderr)
-                self.assertEqual(fingerprint(node.directory), before)
+                self.damage(node, pattern, damage)
+                self.assert_rejected(node, cause)
+
+    def test_corrupt_metadata_is_blocked_by_the_check_after_martlet_has_used_the_directory(self):
+        for pattern, damage, cause in self.CORRUPT_METADATA:
+            with self.subTest(cause):
+                node = self.start(archive_of("3.6")).nodes[1]
+                self.assertEqual(node.terminate(), 0)
+                self.damage(node, pattern, damage)
+                # A normal restart finds a corrupt snapshot or batch only after it has opened the log.
+                self.assert_rejected(node, cause, is_unchanged="*" not in pattern)
+
+    def test_reordered_log_directories_are_rejected_with_a_setting_that_lets_the_node_start(self):
+        node = self.extract(archive_of("3.6")).nodes[1]
+        first, second = node.properties["log.dirs"].split(",")
+        node.write_config(log_dirs=f"{second},{first}")
+        self.assert_rejected(node, f"set metadata.log.dir={first}")
+        node.write_config(metadata_log_dir=first)
+        node.start()
+        node.wait_ready(120)
+
+    def test_the_error_for_a_directory_in_use_states_that_another_directory_abandons_the_records(self):
+        node = self.start(archive_of("3.6")).nodes[1]
+        self.assertRegex(self.run_as(node, "server-start", node.config).stderr, "in use.*would abandon the records")
+
+    def extract_for_another_user(self, foreign):
+        """Returns a node that runs as a user who owns all files except those that match the pattern `foreign`."""
+        cluster = self.extract(archive_of("3.6"))
+        node = cluster.nodes[1]
+        subprocess.run(["chown", "-R", "65534", cluster.directory], check=True)
+        self.damage(node, foreign, lambda file: os.chown(file, 0, 0))
+        node.prefix = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
+        return node
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a file")
+    def test_a_partly_foreign_owned_directory_is_blocked_by_the_check_and_stays_unchanged(self):
+        for foreign in [
+            "data-0",
+            "data-0/.lock",
+            self.METADATA,
+            f"{self.METADATA}/*.log",
+            f"{self.METADATA}/*.checkpoint",
+            "data-0/recorded-records-1",
+            "data-0/recorded-records-1/*.log",
+        ]:
+            with self.subTest(foreign):
+                self.assert_rejected(self.extract_for_another_user(foreign), "Correct the owner")
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a file")
+    def test_a_foreign_owned_second_directory_causes_a_warning_and_the_node_starts_without_it(self):
+        node = self.extract_for_another_user("data-1/.lock")
+        checked = self.run_as(node, "migrate", "check", "--config", node.config)
+        self.assertEqual(checked.returncode, 2)
+        self.assertIn("takes this directory offline", checked.stdout)
+        node.start()
+        node.wait_ready(120)
+        self.assertIn("logDirectoryFailed", node.tail(1000))

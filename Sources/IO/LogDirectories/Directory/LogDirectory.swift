@@ -55,9 +55,8 @@ public final class LogDirectory: Sendable {
         guard case .file(let error) = error else { return error.description }
         switch error.kind {
         case .locked:
-            return """
-                \(path) is in use by another process. Stop it, or give this node its own log.dirs.
-                """
+            return "\(path) is in use by another process. Stop it. If it is another node, give "
+                + "each node its own log.dirs. A start on another directory would abandon the records in this one."
         case .notFound:
             return "\(path) does not exist. Format it with `martlet storage format`."
         case .notPermitted:
@@ -67,13 +66,12 @@ public final class LogDirectory: Sendable {
             return
                 "\(path) cannot be written (\(error.reason)). Check the disk, and mount it for writing."
         case .noSpace:
-            return "\(path) is on a full disk (\(error.reason)). Free disk space or move log.dirs."
+            return "\(path) is on a full disk (\(error.reason)). Free disk space, or add capacity."
         case .tooManyOpenFiles:
             return "\(path): too many open files. Raise the process's limit (ulimit -n)."
         case .alreadyExists, .failed:
-            return
-                "\(path): \(error.description). Check the disk. If the directory does not contain the "
-                + "metadata log, you can instead remove the directory from log.dirs."
+            return "\(path): \(error.description). Check the disk. Unless the directory has the "
+                + "metadata log, you can instead remove it from log.dirs, which abandons its records."
         }
     }
 
@@ -273,12 +271,8 @@ public final class LogDirectory: Sendable {
                 contents.futures.append(
                     (try FutureLogName.read(in: full, on: fileSystem) ?? partition, full))
             case .stray, .other:
-                guard !LogDirectoryName.setAsideStores.contains(entry.name),
-                    entry.name != KafkaGuard.name
-                else {
-                    continue
-                }
-                contents.ignored.append(full)
+                let own = LogDirectoryName.setAsideStores + [KafkaGuard.name]
+                if !own.contains(entry.name) { contents.ignored.append(full) }
             }
         }
         contents.hasGuard = kafkaGuard.exists

@@ -44,33 +44,35 @@ extension MetadataStore {
         return try open()
     }
 
-    /// Throws the error with which a start would fail on metadata files that Apache Kafka wrote last. The method
-    /// changes nothing. It does not examine a log that has a manifest, because Martlet was the last to use such a log.
-    package static func checkKafkaFiles(
-        of configuration: NodeConfiguration, on fileSystem: any FileSystem
+    /// Throws the error with which a start would fail on the metadata files. The method changes nothing.
+    ///
+    /// - Parameter isExhaustive: If false, the method reads the log and the snapshots only if Apache Kafka was the last
+    ///   to use them.
+    package static func checkFiles(
+        of configuration: NodeConfiguration, on fileSystem: any FileSystem, isExhaustive: Bool
     ) throws(MetadataStoreError) {
         let directory = configuration.metadataDirectory
         let files = LogDirectories.SnapshotStore(in: directory, on: fileSystem)
+        _ = try bootstrapRecords(in: directory, on: fileSystem)
+        _ = try storedElection(in: files)
         let logStart: Offset
         let ids: [OffsetAndEpoch]
         let corruption: MidLogCorruption?
         do throws(LogError) {
             // A running Kafka writes a snapshot before it deletes segments, so the segments are listed first.
             let log = try ReadOnlyLog(in: files.directory, on: fileSystem)
-            guard !log.hasManifest else { return }
+            guard isExhaustive || !log.hasManifest else { return }
             logStart = log.startOffset
             ids = try files.list()
             corruption = try log.midLogCorruption()
         } catch {
             throw .log(error)
         }
-        if let corruption, configuration.isController,
+        if let corruption, configuration.isController, try !isLogSuperseded(files, on: fileSystem),
             try voters(configuration, files) == [configuration.nodeID]
         {
             throw .lostRecords("\(LogError.midLogCorruption(corruption))")
         }
-        _ = try bootstrapRecords(in: directory, on: fileSystem)
-        _ = try storedElection(in: files)
         guard
             let (oldest, newest) = try startingSnapshots(
                 among: ids, logStart: logStart, in: files.directory)

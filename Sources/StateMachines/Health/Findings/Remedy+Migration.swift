@@ -139,9 +139,6 @@ extension Remedy {
         keepingData("correct the cause, and run the check \(condition)")
     }
 
-    package static let checkAsKafkaUser = keepingData(
-        "run the check, and later Martlet, as the user that runs Kafka")
-
     package static let checkEveryNode = keepingData(
         "run this check with --config server.properties on every node")
 

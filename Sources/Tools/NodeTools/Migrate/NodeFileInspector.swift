@@ -50,7 +50,6 @@ struct NodeFileInspector: Sendable {
         let inspector = NodeInspector(host: host, path: path)
         let directories = inspector.checkDirectories(of: node)
         findings += directories.findings + inspector.checkCertificates(of: node)
-        findings += node.directories.compactMap(writePermission)
         if clusterID == nil,
             NodeInspector.controllers(of: node).contains(where: { $0.id != node.nodeID })
         {
@@ -127,7 +126,7 @@ struct NodeFileInspector: Sendable {
             HealthFinding(
                 .error, "startup", "Martlet would refuse to start with \(path).",
                 evidence: rejection,
-                remedy: .correctCauseAndRepeatCheck("with the node's KAFKA_OPTS"))
+                remedy: .correctCauseAndRepeatCheck("with the node's user and KAFKA_OPTS"))
         ]
     }
 
@@ -185,21 +184,6 @@ struct NodeFileInspector: Sendable {
                 .warning, "not-checked", "The journal in \(directory) could not be checked.",
                 evidence: "\(error)",
                 remedy: .repeatCheck("as the user that owns the directory"))
-        }
-    }
-
-    /// Opens the directory's `meta.properties` for writing, and closes it unchanged.
-    private func writePermission(for directory: String) -> HealthFinding? {
-        let path = "\(directory)/\(MetaProperties.fileName)"
-        guard host.fileSystem.exists(path) else { return nil }
-        do {
-            try host.fileSystem.open(path, .readWrite).close()
-            return nil
-        } catch {
-            return HealthFinding(
-                .error, "directory", "This user cannot write to \(directory).",
-                evidence: error.description,
-                remedy: .checkAsKafkaUser)
         }
     }
 }
