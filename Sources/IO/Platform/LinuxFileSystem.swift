@@ -34,7 +34,14 @@ public final class LinuxFileSystem: FileSystem {
     /// Throws unless this process may read `path` and, if `writes` is true, also write it. Nothing is opened.
     public func checkAccess(to path: String, writes: Bool) throws(FileError) {
         guard unsafe faccessat(AT_FDCWD, path, writes ? R_OK | W_OK : R_OK, AT_EACCESS) == 0 else {
-            throw lastError(writes ? "write" : "read", path)
+            let error = lastError(writes ? "write" : "read", path)
+            var fileStatus = stat()
+            guard error.kind == .notPermitted, unsafe stat(path, &fileStatus) == 0 else {
+                throw error
+            }
+            throw FileError(
+                error.kind, operation: error.operation, path: path,
+                reason: "\(error.reason); its owner is UID \(fileStatus.st_uid)")
         }
     }
 

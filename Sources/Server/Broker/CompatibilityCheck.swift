@@ -95,7 +95,8 @@ public struct CompatibilityCheck: Sendable {
             guard version == 0 else { continue }
             throw Self.rejection(
                 "\(path) belongs to a broker in ZooKeeper mode, which Martlet does not support. "
-                    + "Migrate the cluster to KRaft with Kafka 3.9 first.")
+                    + "Migrate the cluster to KRaft with Kafka 3.9 first, or copy its data to a new "
+                    + "cluster with `martlet backup` and `martlet restore`.")
         }
     }
 

@@ -40,7 +40,7 @@ struct OutdatedMetadataReport {
         let version = image.metadataVersion
         guard version < .defaultForNewCluster else { return [] }
         let functions: [(name: String, isEnabled: Bool)] = [
-            ("the offsets of undeleted topics", version.hasExtensibleCoordinatorRecords),
+            ("group offsets after topics --undelete", version.hasExtensibleCoordinatorRecords),
             ("SCRAM users", version.hasScramCredentials),
             ("delegation tokens", version.hasDelegationTokens),
             ("the handling of a failed log directory", version.hasDirectories),

@@ -224,6 +224,24 @@ class UnusableDirectories(RecordedDirectories):
         node = self.start(archive_of("3.6")).nodes[1]
         self.assertRegex(self.run_as(node, "server-start", node.config).stderr, "in use.*would abandon the records")
 
+    def test_the_parent_of_formatted_log_directories_is_not_formatted(self):
+        cluster = self.extract(archive_of("3.9", "killed"))
+        node = cluster.nodes[1]
+        directories = node.properties["log.dirs"]
+        node.write_config(log_dirs=node.directory)
+        before = fingerprint(node.directory)
+        refused = self.run_as(node, "storage", "format", "-t", cluster.cluster_id, "-c", node.config)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn(f"(KAFKA_LOG_DIRS in a container) to {directories}.", refused.stderr)
+        self.assertEqual(fingerprint(node.directory), before)
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a file")
+    def test_replay_journal_names_the_owner_of_a_directory_that_it_may_not_write(self):
+        node = self.extract_for_another_user("data-*/**/*")
+        refused = self.run_as(node, "storage", "replay-journal", "-c", node.config)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("docker run --user 0", refused.stderr)
+
     def extract_for_another_user(self, foreign):
         """Returns a node that runs as a user who owns all files except those that match the pattern `foreign`."""
         cluster = self.extract(archive_of("3.6"))
@@ -245,7 +263,7 @@ class UnusableDirectories(RecordedDirectories):
             "data-0/recorded-records-1/*.log",
         ]:
             with self.subTest(foreign):
-                self.assert_rejected(self.extract_for_another_user(foreign), "Correct the owner")
+                self.assert_rejected(self.extract_for_another_user(foreign), "its owner is UID 0")
 
     @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a file")
     def test_a_foreign_owned_second_directory_causes_a_warning_and_the_node_starts_without_it(self):

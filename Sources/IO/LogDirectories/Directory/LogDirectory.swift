@@ -60,8 +60,8 @@ public final class LogDirectory: Sendable {
         case .notFound:
             return "\(path) does not exist. Format it with `martlet storage format`."
         case .notPermitted:
-            return
-                "\(path) cannot be written (\(error.description)). Correct the owner or the permissions."
+            return "\(path) cannot be written (\(error.description)). Run Martlet as the user "
+                + "that owns the directory, or correct the owner or the permissions."
         case .readOnly:
             return
                 "\(path) cannot be written (\(error.reason)). Check the disk, and mount it for writing."

@@ -125,7 +125,7 @@ public struct MetaProperties: Hashable, Sendable {
         if let nodeID, nodeID != node {
             return """
                 \(directory) belongs to node \(nodeID.rawValue), not to node \(node.rawValue). Correct \
-                node.id or log.dirs
+                node.id (KAFKA_NODE_ID in a container), or mount the node's own disk.
                 """
         }
         return nil

@@ -213,7 +213,8 @@ package enum ContainerStartCommand: Tool {
                 throw .failed(
                     "\(directory) holds the data of a broker whose metadata is in ZooKeeper, which "
                         + "Martlet cannot read. Nothing was changed. To keep the data, migrate the cluster "
-                        + "to KRaft with Kafka 3.9 first. To start without the data, mount a new volume in "
+                        + "to KRaft with Kafka 3.9 first, or copy the data with `martlet backup` and "
+                        + "`martlet restore`. To start without the data, mount a new volume in "
                         + "place of this volume, which would abandon this data.")
             }
             if directory == node.metadataDirectory { clusterID = stored?.clusterID }

@@ -112,6 +112,7 @@ package struct StorageFormatter: Sendable {
         }
         guard !empty.isEmpty else { return ["All of the log directories are already formatted."] }
         for directory in empty {
+            try rejectFormattedSubdirectories(of: directory, on: fileSystem)
             do { try LogDirectory.checkFreeSpace(at: directory, on: fileSystem) } catch {
                 throw .failed("\(directory) cannot be formatted: \(error)")
             }
@@ -129,6 +130,27 @@ package struct StorageFormatter: Sendable {
             }
         }
         return lines
+    }
+
+    /// Throws if `directory` is the parent of another node's log directory. The node would otherwise start without the
+    /// data in that subdirectory, or take the subdirectory for a stray log.
+    private func rejectFormattedSubdirectories(
+        of directory: String, on fileSystem: any FileSystem
+    ) throws(ToolFailure) {
+        guard fileSystem.exists(directory) else { return }
+        let children: [DirectoryEntry]
+        do { children = try fileSystem.list(directory) } catch {
+            throw .failed("\(directory) cannot be formatted: \(error)")
+        }
+        let formatted = children.map { PathName.join(directory, $0.name) }.filter {
+            !directories.contains($0)
+                && fileSystem.exists(PathName.join($0, MetaProperties.fileName))
+        }
+        guard !formatted.isEmpty else { return }
+        throw .failed(
+            "\(directory) is not formatted, but a subdirectory has the data of a Kafka node. Nothing was "
+                + "changed. Set log.dirs (KAFKA_LOG_DIRS in a container) to \(formatted.joined(separator: ",")). "
+                + "To abandon that data instead, move it out of \(directory).")
     }
 
     /// Formats directories that a restore has filled. The controller writes `records` at the cluster's first start.

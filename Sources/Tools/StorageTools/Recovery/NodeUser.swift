@@ -17,14 +17,14 @@ enum NodeUser {
         MetaProperties.fileName,
     ]
 
-    /// Throws if this command runs as root although one of the node's directories belongs to another user. The command
-    /// would create files that root owns, and neither Kafka nor Martlet could then start as the node's user.
+    /// Throws if one of the node's directories belongs to another user, and this command either may not write the
+    /// directory or runs as root. Root would create files with which neither Kafka nor Martlet could start as that
+    /// user.
     ///
     /// Call this method before locking the directories, because locking can create the file `.lock`.
     static func checkMatchesCommand(in directories: [String], on fileSystem: any FileSystem)
         throws(ToolFailure)
     {
-        guard HostProcess.isRoot else { return }
         for directory in directories {
             let paths = ownedPaths.map { PathName.join(directory, $0) }
             guard let path = paths.first(where: { fileSystem.exists($0) }) else { continue }
@@ -32,11 +32,25 @@ enum NodeUser {
             do { owner = try HostProcess.ownerID(of: path) } catch {
                 throw .failed("The owner of \(path) cannot be read: \(error). Nothing was changed.")
             }
-            guard owner != 0 else { continue }
+            let isRoot = HostProcess.isRoot
+            guard isRoot ? owner != 0 : isWriteDenied(path) else { continue }
             throw .failed(
-                "The node has used \(directory) as the user with ID \(owner), who could not write files that "
-                    + "root creates. Run the command as that user, for example with `sudo -u '#\(owner)'`. "
-                    + "Nothing was changed.")
+                "The node has used \(directory) as the user with ID \(owner), "
+                    + (isRoot
+                        ? "who could not write files that root creates. "
+                        : "whose files this user may not write. ")
+                    + "Run the command as that user, for example with `sudo -u '#\(owner)'` or "
+                    + "`docker run --user \(owner)`. Nothing was changed.")
+        }
+    }
+
+    /// Returns true if the permissions forbid a write. The command reports other errors when it uses the directory.
+    private static func isWriteDenied(_ path: String) -> Bool {
+        do throws(FileError) {
+            try LinuxFileSystem().checkAccess(to: path, writes: true)
+            return false
+        } catch {
+            return error.kind == .notPermitted
         }
     }
 }
