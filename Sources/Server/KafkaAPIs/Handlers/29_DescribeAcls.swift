@@ -14,7 +14,8 @@ enum DescribeAclsHandler {
         let request: DescribeAclsRequest = try scope.request()
         let context = scope.context
         guard scope.shard.context.authorizer != nil else {
-            context.respond(errorResponse(.securityDisabled, AclBindingFilter.noAuthorizerMessage))
+            let message = "No Authorizer is configured on the broker"
+            context.respond(errorResponse(.securityDisabled, message))
             return
         }
         guard let filter = AclBindingFilter(request) else {
