@@ -77,6 +77,9 @@ class Shape(NamedTuple):
     backlog: int = 0
     # Whether a bulk load writes to the topic directly before each run.
     follows_bulk_load: bool = False
+    # The topic without syncs that receives the bulk load instead. The runs with and without syncs then meet the same
+    # dirty pages.
+    bulk_topic: str | None = None
 
     @property
     def name(self):
@@ -96,6 +99,16 @@ SHAPES = [
     *(Shape("busy partitions", count, replace(BASE, partitions=count, rate=5_000)) for count in (6, 100, 1_000)),
     *(
         Shape("partitions after a bulk load", count, replace(SINGLE_RECORDS, partitions=count), follows_bulk_load=True)
+        for count in (6, 100, 1_000)
+    ),
+    *(
+        Shape(
+            "partitions after an unsynced bulk load",
+            count,
+            replace(SINGLE_RECORDS, partitions=count),
+            follows_bulk_load=True,
+            bulk_topic="bulk",
+        )
         for count in (6, 100, 1_000)
     ),
     *(Shape("producers", count, replace(BASE, clients=count)) for count in (1, 10, 100)),
@@ -172,7 +185,8 @@ def measure_run(cluster, shape, topic, client, options):
     if shape.backlog:
         cluster.evict(topic)
     if shape.follows_bulk_load:
-        send(replace(BULK, records=min(PEAK_RECORDS_PER_SECOND * seconds, BULK_RECORDS_MAX)), servers, topic, programs)
+        bulk = replace(BULK, records=min(PEAK_RECORDS_PER_SECOND * seconds, BULK_RECORDS_MAX))
+        send(bulk, servers, shape.bulk_topic or topic, programs)
     if not load.rate:
         prefault_memory(load.volume * load.replication)
     before = reading = None
@@ -206,6 +220,8 @@ def measure_shape(cluster, shape, topic, client, options):
     """Measures one shape on a new topic, first without syncs and then with syncs."""
     side, disk = cluster.side, cluster.disk
     side.create(topic, shape.load)
+    if shape.bulk_topic:
+        side.create(shape.bulk_topic, shape.load)
     if shape.backlog:
         send(replace(BACKLOG, records=shape.backlog), side.servers, topic, options.programs)
     for is_durable, system in zip((False, True), SYSTEMS[side.cluster.implementation]):
@@ -216,6 +232,8 @@ def measure_shape(cluster, shape, topic, client, options):
         client.run("fill", BASE, side.servers, topic)
         runs = [measure_run(cluster, shape, topic, client, options) for _ in range(options.runs)]
         options.report.latencies(f"{disk.name}: {shape.name}", system, runs, point=(disk.name, shape.axis, shape.value))
+    if shape.bulk_topic:
+        side.delete(shape.bulk_topic)
 
 
 def warm_up(side, client, options):
