@@ -12,9 +12,9 @@ internal import Wire
 /// sent. Partitions receive the requests in order, because an event loop runs posted work in order.
 ///
 /// Back-pressure: the connection stops reading and starting requests while it has `inFlightMax` requests in flight,
-/// `inFlightBytesMax` request bytes in flight, or `unsentMax` unsent response bytes. It also stops reading while the
-/// node's `RequestBudget` is exhausted, unless the peer is another node. One read can contain thousands of requests, so
-/// the connection yields the event loop after `requestTimeSliceMax`.
+/// `inFlightBytesMax` request bytes in flight, a wide request in flight, or `unsentMax` unsent response bytes. It also
+/// stops reading while the node's `RequestBudget` is exhausted, unless the peer is another node. One read can contain
+/// thousands of requests, so the connection yields the event loop after `requestTimeSliceMax`.
 ///
 /// Unread responses are charged to the node's `ResponseBudget`. Requests that arrive when the loop has used up its time
 /// slice wait in the `TimeSliceScheduler`.
@@ -25,6 +25,12 @@ package final class ClientConnection: ConnectionHandler {
     static let inFlightBytesMax = 32 << 20
     /// The number of unsent response bytes at which the connection stops starting requests.
     static let unsentMax = 16 << 20
+    /// The number of partitions from which a Produce request is *wide*. As in Kafka, the connection reads no further
+    /// request until a wide request has completed.
+    ///
+    /// A Java producer reserves a whole `batch.size` of its buffer for each batch in flight. If the broker accepted five
+    /// wide requests at once, they would exhaust that buffer, and the producer would send every batch almost empty.
+    package static let wideRequestPartitionsMin = 64
 
     /// How long the requests from one read may occupy the event loop.
     private static let requestTimeSliceMax = Duration.milliseconds(2)
@@ -49,6 +55,8 @@ package final class ClientConnection: ConnectionHandler {
     private var firstSlot: UInt64 = 0
     /// The total size in bytes of the requests in flight.
     package var inFlightBytes = 0
+    /// True while a wide request is in flight (see `wideRequestPartitionsMin`).
+    package var hasWideRequestInFlight = false
     /// The total size in bytes of the completed responses that are waiting for earlier responses.
     var waitingBytes = 0
     /// The memory of the responses in the send queue.
@@ -187,6 +195,7 @@ package final class ClientConnection: ConnectionHandler {
     /// True if the limits and the quota of this connection allow another request to start.
     private var canStartRequest: Bool {
         slots.count < Self.inFlightMax && inFlightBytes < Self.inFlightBytesMax
+            && !hasWideRequestInFlight
             && connection.unsentByteCount + waitingBytes < Self.unsentMax
             && connection.loop.now >= mutedUntil && !isProcessingToken && hasResponseMemory
     }

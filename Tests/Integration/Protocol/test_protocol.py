@@ -796,6 +796,24 @@ class Protocol(unittest.TestCase):
         codes = [each["ErrorCode"] for each in topic["PartitionResponses"]]
         self.assertEqual(codes, [TRANSACTIONAL_ID_AUTHORIZATION_FAILED] * 2)
 
+    def test_only_a_wide_produce_request_pauses_the_reads_of_its_connection(self):
+        topic = self.topic(64)
+        leader, _ = self.leader(topic)
+        connection = self.connect(leader)
+
+        def pauses():
+            lines = self.cluster.nodes[leader].metrics().splitlines()
+            return sum(float(line.split()[-1]) for line in lines if line.startswith("martlet_reads_paused_total"))
+
+        def pauses_of_request(partitions):
+            before = pauses()
+            fields = produce_fields(topic, [(index, batch(record(b"v"), 1)) for index in range(partitions)])
+            (response,) = connection.call("Produce", 9, **fields)["Responses"]
+            self.assertEqual(response["PartitionResponses"][0]["ErrorCode"], NONE)
+            return pauses() - before
+
+        self.assertEqual([pauses_of_request(count) for count in (63, 64, 64, 1)], [0, 1, 1, 0])
+
     def test_invalid_acks_take_precedence_over_a_batch_without_records_but_not_over_two_batches(self):
         topic, connection = self.topic(2), self.connect(1)
         self.eventually(lambda: self.is_led(topic, 2, connection))

@@ -65,7 +65,7 @@ extension SettingTables {
                 "socket.listen.backlog.size", 4096, valid: .atLeast(1),
                 "Maximum number of pending connections per listening socket."),
             .int(
-                "socket.receive.buffer.bytes", -1,
+                "socket.receive.buffer.bytes", 102_400,
                 "Socket receive buffer size, or -1 for the kernel's automatic tuning."
             ),
             .int(

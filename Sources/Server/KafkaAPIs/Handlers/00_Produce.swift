@@ -37,7 +37,10 @@ enum ProduceHandler {
         let throttleTime = shard.context.charge(context.frame.count, to: context, .producerByteRate)
         let throttleEnd = shard.context.loop.now + throttleTime
         connection?.mute(for: throttleTime)
+        let isWide = plan.count >= ClientConnection.wideRequestPartitionsMin
+        if isWide { connection?.hasWideRequestInFlight = true }
         let operation = ProduceOperation(partCount: plan.count) { outcomes in
+            if isWide { connection?.hasWideRequestInFlight = false }
             let remainingThrottle = max(throttleEnd - shard.context.loop.now, .zero)
             respond(
                 context, shard, plan, outcomes, acknowledgement, throttleTime: remainingThrottle)
