@@ -232,8 +232,6 @@ def measure_shape(cluster, shape, topic, client, options):
         client.run("fill", BASE, side.servers, topic)
         runs = [measure_run(cluster, shape, topic, client, options) for _ in range(options.runs)]
         options.report.latencies(f"{disk.name}: {shape.name}", system, runs, point=(disk.name, shape.axis, shape.value))
-    if shape.bulk_topic:
-        side.delete(shape.bulk_topic)
 
 
 def warm_up(side, client, options):
@@ -266,6 +264,8 @@ def measure(implementation, disk, shapes, options):
             # The last topic disappears with the disks.
             if index + 1 < len(shapes):
                 cluster.side.delete(f"shape-{index}")
+                if shape.bulk_topic:
+                    cluster.side.delete(shape.bulk_topic)
 
 
 def plan(options):

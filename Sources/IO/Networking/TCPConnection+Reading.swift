@@ -114,6 +114,8 @@ extension TCPConnection {
             isReadable = false
             (isWritable, readsOnceWritable) = (false, true)
         case .ended:
+            // A handler that has paused reading still holds frames. The next read reports the end again.
+            guard isReadingEnabled else { return }
             isReadable = false
             endOfStream()
         case .failed(let error): finish(.failed(error))

@@ -55,11 +55,10 @@ extension PartitionInvariants {
 }
 
 extension InvariantChecker {
-    /// The upper bounds of the `TailBudget`. `bytesMax` is the bound for a whole node. The bound for one log directory
-    /// is at most the disk size divided by `diskDivisor`.
+    /// The upper bounds of the `TailBudget`. `bytesMax` bounds the memory of a whole node's tails. The bound for one log
+    /// directory is at most the disk size divided by `diskDivisor`.
     private static let tailBudget = (bytesMax: 256 << 20, diskDivisor: 16)
-    /// The fixed overhead in bytes for each log that has a tail. Both this overhead and the size of the batches count
-    /// toward the memory limit `tailBudget`.
+    /// The disk space in bytes that a tail needs beyond its batches. That space uses no memory.
     private static let tailBlockSize = 4_096
 
     /// Checks that the tails of one log directory fit into that directory's memory budget.
@@ -68,13 +67,13 @@ extension InvariantChecker {
     /// the checker first.
     package func checkTailBudget(of directory: String, on node: BrokerID) {
         let disks = partitions.disks
+        let logs = disks.logsWithTails(of: node, in: directory)
         let budget = min(
-            Self.tailBudget.bytesMax / disks.directories.count,
+            Self.tailBudget.bytesMax / disks.directories.count + logs.count * Self.tailBlockSize,
             disks.totalBytes(of: node) / Self.tailBudget.diskDivisor)
         func cost(_ sizes: [Int]) -> Int {
             sizes.reduce(0) { $1 > 0 ? $0 + $1 + Self.tailBlockSize : $0 }
         }
-        let logs = disks.logsWithTails(of: node, in: directory)
         // Check that the tails fit into the memory budget. `tailBytes` is their size when the checker last observed
         // them, but a flush may have freed some batches since then. So before reporting a violation, count again, and
         // include only the batches that are not yet written to disk.

@@ -101,11 +101,11 @@ public final class TailBudget: Sendable {
         max(0, Int64(limits.budget(forTails: 0)) - heldBytes.withLock { $0 })
     }
 
-    /// Gives the placeholder file the size of the initial budget. Call this method only while the directory has no
-    /// tails. Blocks on disk I/O. Throws `noSpace` if the disk is full.
+    /// Extends the placeholder file to the initial budget. A larger file keeps its size, because the journal replay may
+    /// need that space. Blocks on disk I/O. Throws `noSpace` if the disk is full.
     public func allocateDiskSpace() throws(FileError) {
         try heldBytes.withLock { held throws(FileError) in
-            let size = limits.budget(forTails: 0)
+            let size = max(limits.budget(forTails: 0), min(Int(held), limits.disk))
             guard size > 0 || held > 0 else { return }
             try resizeFile(to: size, held: &held)
         }

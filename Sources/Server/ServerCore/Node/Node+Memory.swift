@@ -12,11 +12,11 @@ extension Node {
         memory.journalBytes(directoryCount: configuration.logDirectories.count)
     }
 
-    /// Returns the size of a socket buffer: the value of `setting` if it is positive and the memory plan allows it, and
-    /// otherwise the size from the memory plan.
+    /// Returns the size of a socket buffer. A positive value in the configuration file applies if the memory plan allows
+    /// it. Otherwise the size from the memory plan replaces the value of `setting`.
     public func socketBufferBytes(_ setting: String) -> Int {
         let configured = configuration.settings.int(setting)
-        guard configured > 0 else { return memory.socketBufferBytes ?? configured }
+        guard isSetInFile(setting, above: 0) else { return memory.socketBufferBytes ?? configured }
         return min(configured, memory.socketBufferBytesMax ?? .max)
     }
 

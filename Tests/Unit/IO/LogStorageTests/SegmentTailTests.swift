@@ -135,6 +135,9 @@ struct SegmentTailTests {
         try budget.growDiskSpace()
         #expect(system.contents(Self.reservePath)?.count == limits.budget(forTails: 1))
         #expect(budget.reserve(TailBudget.Limits.growthPerTail) && !budget.reserve(1))
+        // The journal replay after a restart can need the whole file.
+        try TailBudget(limits, reservedIn: Self.reservePath, on: system) {}.allocateDiskSpace()
+        #expect(system.contents(Self.reservePath)?.count == limits.budget(forTails: 1))
     }
 
     enum Cause: CaseIterable {
