@@ -10,7 +10,7 @@ public struct LogRebuild: Sendable {
     /// pause its fetches to stay out of the ISR (see `admitsFetch`).
     static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
-    /// The maximum backoff before a follower tries again to rebuild its log from the leader's log.
+    /// The maximum backoff before the next attempt.
     ///
     /// Each attempt makes the leader pause the removal of tombstones, so that the follower receives every deletion. If
     /// the attempt fails, the pause lasts until a timeout expires. This backoff is longer than that timeout. Otherwise,
@@ -71,7 +71,7 @@ public struct LogRebuild: Sendable {
 
     // MARK: Attempts
 
-    /// Returns true if the follower should now start to rebuild its log by copying the leader's log.
+    /// Returns true if the follower should now start an attempt.
     ///
     /// The follower first catches up with the leader through normal replication. Otherwise the rebuild would compete
     /// with normal replication for bandwidth.
@@ -83,8 +83,7 @@ public struct LogRebuild: Sendable {
     /// any longer.
     public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
 
-    /// Records that the follower is waiting to rebuild its log from the leader's log, for example because too many
-    /// other rebuilds are running.
+    /// Records that the follower waits for an attempt, for example because too many other rebuilds are running.
     ///
     /// - Returns: `.busy` if the wait has lasted for at least `queueTimeMax`, and nil otherwise. The wait is measured
     ///   from the first call of this method.

@@ -67,7 +67,7 @@ public struct ReplicaLifecycle: Sendable {
 
     // MARK: Replacements
 
-    /// Returns true if the replica can start to rebuild its log from the leader's log now.
+    /// Returns true if a rebuild can start now.
     ///
     /// If the log is being moved to another log directory, the result depends on `isLogDamaged`:
     ///

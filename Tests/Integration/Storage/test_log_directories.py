@@ -16,6 +16,8 @@ from support.checker import check, read_all
 from support.clients.raw_client import RawClient, batch, produce_fields, record
 from support.cluster import run
 from support.storage.compacted import KeyedLoad, newest_on_disk
+from support.storage.missing_segments import SIZE, remove_with_indexes
+from support.storage.set_aside import MIB, read, restart, write
 from support.storage.log_directories import Directories
 from support.storage.small_disk import SKIP_REASON
 
@@ -248,6 +250,27 @@ class Moves(Directories):
         found, count = newest_on_disk(os.path.join(self.node.directory, target, "states-0"))
         load.check(found)
         self.assertLess(count, load.count)
+
+    def test_a_move_waits_until_another_replica_has_checked_an_offset_gap(self):
+        self.begin(3, ["a", "b"])
+        bootstrap, other = self.cluster.bootstrap, self.cluster.nodes[2]
+        topic = ("--topic", "orders", "--replica-assignment", "1:2", "--config", f"segment.bytes={MIB}")
+        run("topics", "--bootstrap-server", bootstrap, "--create", *topic, "--config", "min.insync.replicas=1")
+        write(bootstrap, "orders", range(40), SIZE)
+        other.terminate()
+        self.node.terminate()
+        (log,) = glob.glob(os.path.join(self.node.directory, "[ab]", "orders-0"))
+        os.remove(os.path.join(log, ".martlet_manifest.deleted"))
+        remove_with_indexes(sorted(glob.glob(os.path.join(log, "*.log")))[1])
+        restart(self.node)
+        (target,) = set(self.node.properties["log.dirs"].split(",")) - {os.path.dirname(log)}
+        self.wait_until("the move starts", lambda: self.alter(target, "orders", 0) == {0: 0})
+        self.wait_until("the move waits", lambda: "replicaMoveAwaitsRepair" in self.node.tail(100_000))
+        restart(other)
+        self.wait_until("the move ends", lambda: os.path.isdir(os.path.join(target, "orders-0")), timeout=90)
+        self.wait_until("the ISR is full", lambda: self.describe("orders")[0][2] == {"1", "2"})
+        other.terminate()
+        self.assertEqual(read(f"127.0.0.1:{self.node.port}", "orders"), list(range(40)))
 
     def test_alter_replica_log_dirs_rejects_unknown_directories_and_partitions(self):
         self.begin(1, ["a", "b"])

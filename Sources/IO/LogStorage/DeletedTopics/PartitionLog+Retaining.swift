@@ -104,7 +104,7 @@ extension PartitionLog {
         let storeDirectory = PathName.parent(of: PathName.parent(of: path))
         var salvage = SalvagePolicy(
             store: SetAsideStore(in: PathName.parent(of: storeDirectory), on: fileSystem),
-            highWatermark: state?.highWatermark ?? .zero, repairsSegments: false)
+            highWatermark: state?.highWatermark ?? .zero, keepsCorruptRanges: false)
         salvage.reportRemoval = reportRemoval
         let log = try open(
             name, topicID: topicID, in: path, history: history, salvage: salvage, on: fileSystem,

@@ -36,7 +36,7 @@ struct ClosedLogs {
         }
         var salvage = SalvagePolicy(
             store: SetAsideStore(in: directory.path, on: directory.fileSystem),
-            highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
+            highWatermark: contents.highWatermarks[name] ?? .zero, keepsCorruptRanges: true)
         salvage.reportRemoval = handOver.reportRemoval
         var log = try open(name, at: path, history, salvage)
         guard log.topicID != nil else {

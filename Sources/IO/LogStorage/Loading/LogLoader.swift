@@ -118,7 +118,7 @@ struct LogLoader {
     var policy: RecoveryEvidence.DamagePolicy {
         if log.partition == .metadata || log.configuration.isOnlyCopy { return .endAtAnyDamage }
         guard let salvage else { return .keep }
-        guard salvage.repairsSegments else { return .endAtCorruption }
+        guard salvage.keepsCorruptRanges else { return .endAtCorruption }
         return local.manifest.head.hasOtherReplicas && !salvage.verifiesAllBatches
             ? .keep : .keepAll
     }
@@ -262,9 +262,9 @@ struct LogLoader {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
         // An offset gap between segments can come from compaction or from a lost segment. Remember such gaps, so that
-        // the broker can later check with another replica whether records are missing. If segment repair is disabled
-        // for this recovery, remember no new gaps and assume that no records are missing.
-        let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
+        // the broker can later check with another replica whether records are missing. A recovery that ends at the
+        // first corrupt batch remembers no new gaps.
+        let unconfirmed = salvage?.keepsCorruptRanges == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
         // The manifest normally records whether the log uses tiered storage. If the manifest is missing, assume that
         // the records before the first local segment may be in tiered storage.

@@ -8,7 +8,7 @@ public import Replication
 public struct SalvagePolicy {
     let store: SetAsideStore
     let highWatermark: Offset
-    let repairsSegments: Bool
+    let keepsCorruptRanges: Bool
     /// True if recovery reads the whole log, and keeps all corrupt batches for `LogSalvage`.
     var verifiesAllBatches = false
     /// Called before recovery removes records from the log, with the `RemovalPolicy`'s decision on whether a copy of
@@ -18,12 +18,12 @@ public struct SalvagePolicy {
     /// - Parameters:
     ///   - store: receives every byte that recovery removes, except for the remains of a torn write.
     ///   - highWatermark: the checkpointed high watermark.
-    ///   - repairsSegments: true if recovery keeps the batches that follow a corrupt batch. Otherwise recovery
+    ///   - keepsCorruptRanges: true if recovery keeps the batches that follow a corrupt batch. Otherwise recovery
     ///     truncates the log at the corrupt batch.
-    public init(store: SetAsideStore, highWatermark: Offset = .zero, repairsSegments: Bool) {
+    public init(store: SetAsideStore, highWatermark: Offset = .zero, keepsCorruptRanges: Bool) {
         self.store = store
         self.highWatermark = highWatermark
-        self.repairsSegments = repairsSegments
+        self.keepsCorruptRanges = keepsCorruptRanges
     }
 
     /// Durably copies `tail` to the set-aside store. Returns the directory for the copy's segment files.

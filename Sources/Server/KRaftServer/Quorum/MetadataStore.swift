@@ -70,7 +70,7 @@ package final class MetadataStore {
         dataLossMarker = DataLossMarker(in: logDirectory, on: fileSystem)
         openedAt = now
         let salvage = SalvagePolicy(
-            store: SetAsideStore(in: logDirectory, on: fileSystem), repairsSegments: false)
+            store: SetAsideStore(in: logDirectory, on: fileSystem), keepsCorruptRanges: false)
         newVoterMarker = NewVoterMarker(in: logDirectory, on: fileSystem)
         do throws(LogError) {
             log = try PartitionLog.open(

@@ -130,7 +130,7 @@ final class LogDirectoryLoader: Sendable {
     ) throws(LogError) -> PartitionLog {
         var salvage = SalvagePolicy(
             store: SetAsideStore(in: open.handle.path, on: node.world.fileSystem),
-            highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
+            highWatermark: contents.highWatermarks[name] ?? .zero, keepsCorruptRanges: true)
         salvage.reportRemoval = log.removalDecided
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = node.configuration.settings.isTieredStorageEnabled

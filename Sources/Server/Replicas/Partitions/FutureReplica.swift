@@ -40,7 +40,7 @@ final class FutureReplica {
     private let loop: any EventLoop
     /// The value is nil for a move between log directories, which copies only the local log.
     private let leaderSection: LeaderSection?
-    /// True while the future log waits for corrupt source data to be repaired.
+    /// True while the future log waits for the repair or the confirmation of source data.
     private var waitsForRepair = false
     /// The source log's end offset when the copy began. The records below this offset may not be in the page cache.
     private let initialEnd: Offset
@@ -78,6 +78,8 @@ final class FutureReplica {
         guard isCopying, !partition.isOffline else { return }
         guard !directory.isFull else { return targetFailed(directory.noSpace) }
         let source = partition.log
+        // The future log would store an unconfirmed gap as a gap that compaction has left.
+        if !isRebuild, let gap = source.health.unconfirmedGaps.first { return pause(at: gap) }
         withTargetLog { () throws(LogError) in
             if log.logEndOffset < source.logStartOffset {
                 try log.truncateFully(andStartAt: source.logStartOffset, now: loop.wallTime)
@@ -343,6 +345,11 @@ final class FutureReplica {
         let start = keepsIntactRecords ? log.logEndOffset : next
         let offsets = offsets ?? start..<start.next
         partition.replicaManager.corruptionListener?.reportCorruption(in: partition.key, offsets)
+        pause(at: offsets)
+    }
+
+    /// Retries the copy later, because the source log has corrupt records or an unconfirmed gap at `offsets`.
+    private func pause(at offsets: Range<Offset>) {
         if !waitsForRepair {
             partition.context.node.log.warn(
                 "replicaMoveAwaitsRepair",

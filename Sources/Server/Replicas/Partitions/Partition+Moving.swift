@@ -10,7 +10,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The methods that start and cancel the creation of a future log. A replica uses a future log to move to another log
-/// directory, or to rebuild its log from the leader.
+/// directory, or for a rebuild.
 extension Partition {
     /// Blocks appends while the future log replaces the current log, until that swap ends or `unblockAppends` is
     /// called. Returns false if the swap cannot begin yet.
@@ -70,12 +70,13 @@ extension Partition {
         return createFutureLog(in: target, from: .leader)
     }
 
-    /// Stops rebuilding this replica from the leader's log, and discards the incomplete future log. If the replica was
-    /// also moving to another log directory, this method restarts the move, unless that directory is offline or full.
+    /// Discards the future log of a rebuild. If the replica was also moving to another log directory, this method
+    /// restarts the move, unless that directory is offline or full.
     func abandonCopyFromLeader() {
         guard lifecycle.source == .leader, let target = future?.directory else { return }
         discardReplacement()
-        if !target.isOffline, !target.isFull { move(to: target) }
+        guard target.isOffline || target.isFull else { return move(to: target) }
+        reportFailedMove(to: target, "the log directory is full or offline")
     }
 
     /// Adjusts the future log after a truncation of the current log, or after its restart at another offset.
@@ -108,8 +109,10 @@ extension Partition {
         resuming copied: PartitionLog? = nil
     ) -> FutureLog? {
         let isRebuild = source == .leader
+        var failingDirectory = directory
         do throws(LogError) {
             try log.endCleaning()
+            failingDirectory = target
             let copy =
                 if let copied { try prepareFutureLogForReuse(copied) } else {
                     try emptyCopy(in: target)
@@ -124,7 +127,8 @@ extension Partition {
             }
             return future
         } catch {
-            futureLogFailed(in: target, error, isRebuild: isRebuild)
+            reportFailedMove(to: target, error.description)
+            futureLogFailed(in: failingDirectory, error, isRebuild: isRebuild)
             return nil
         }
     }
@@ -144,13 +148,15 @@ extension Partition {
         guard !isRebuild else {
             return rebuildFailed(error.isNoSpace ? .noSpace : .failure(error.description))
         }
-        reportFailedMove(to: target, error)
+        if future != nil { reportFailedMove(to: target, error.description) }
         discardReplacement()
     }
 
-    private func reportFailedMove(to target: LogDirectoryHandle, _ error: LogError) {
+    /// Logs the end of a move to `target`. Does nothing for a rebuild in the replica's current directory.
+    private func reportFailedMove(to target: LogDirectoryHandle, _ cause: String) {
+        guard target !== directory else { return }
         context.node.log.error(
-            "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
+            "replicaMoveFailed", ["partition": name, "to": target.path, "cause": cause])
     }
 
     /// Prepares a future log left by a previous broker process for reuse. Empties it if it may no longer match the
@@ -210,7 +216,7 @@ extension Partition {
         do throws(LogError) {
             try moved.log.close()
         } catch {
-            reportFailedMove(to: moved.directory, error)
+            reportFailedMove(to: moved.directory, error.description)
             return nil
         }
         future = nil

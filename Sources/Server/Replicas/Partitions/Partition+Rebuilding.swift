@@ -88,14 +88,14 @@ extension Partition {
             after: log.logEndOffset, below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
-    /// Starts to rebuild the log from the leader if this follower needs a rebuild and has not started it yet.
+    /// Starts a rebuild if this follower needs one and has not started it yet.
     func startRebuildIfNeeded() {
         guard lifecycle.rebuild == nil, follower != nil, rebuildCause != nil else { return }
         lifecycle.rebuild = LogRebuild()
         replicaManager.rebuildRequired(of: key)
     }
 
-    /// Stops rebuilding this replica's log from the leader's log, and discards the incomplete future log.
+    /// Ends the rebuild, and discards its incomplete future log.
     func endRebuild() {
         abandonCopyFromLeader()
         lifecycle.rebuild = nil
@@ -136,8 +136,7 @@ extension Partition {
         return log.health.rebuildCause(isCompacted: settings.cleaning != nil)
     }
 
-    /// The reason why this replica cannot rebuild its log from the leader at present. The value is nil if the log needs
-    /// no rebuild, or if nothing blocks the rebuild.
+    /// The reason why a rebuild cannot run at present, or nil if the log needs no rebuild or nothing blocks it.
     package var rebuildObstacle: String? {
         let obstacle =
             isOutdatedLeader

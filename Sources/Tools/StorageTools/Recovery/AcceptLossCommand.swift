@@ -91,7 +91,7 @@ struct AcceptLossCommand {
             logStartOffset: try checkpointed(.logStart),
             cleanedUpTo: try checkpointed(.cleaner))
         var salvage = SalvagePolicy(
-            store: SetAsideStore(in: directory.path, on: host.fileSystem), repairsSegments: true)
+            store: SetAsideStore(in: directory.path, on: host.fileSystem), keepsCorruptRanges: true)
         salvage.reportRemoval = { host.output.line("\($0)") }
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = node.settings.isTieredStorageEnabled

@@ -37,7 +37,7 @@ struct CorruptRangeTests {
 
     private func restart(_ test: inout TestLog) throws {
         let salvage = SalvagePolicy(
-            store: SetAsideStore(in: "/data", on: test.system), repairsSegments: true)
+            store: SetAsideStore(in: "/data", on: test.system), keepsCorruptRanges: true)
         test.system.crash(keepEverything: true)
         test.log = try PartitionLog.open(
             TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory, history: test.saved,

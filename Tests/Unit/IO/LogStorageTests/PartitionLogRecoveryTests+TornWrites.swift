@@ -22,7 +22,7 @@ extension PartitionLogRecoveryTests {
             TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory, history: test.saved,
             salvage: SalvagePolicy(
                 store: SetAsideStore(in: "/data", on: test.system), highWatermark: highWatermark,
-                repairsSegments: true),
+                keepsCorruptRanges: true),
             on: test.system, now: 1000)
     }
 

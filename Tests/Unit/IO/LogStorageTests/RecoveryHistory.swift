@@ -205,7 +205,7 @@ struct RecoveryHistory {
         test.log = try PartitionLog.open(
             TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory,
             configuration: configuration,
-            history: history, salvage: SalvagePolicy(store: store, repairsSegments: true),
+            history: history, salvage: SalvagePolicy(store: store, keepsCorruptRanges: true),
             on: system,
             now: Timestamp(Int64(random.nextInt(1 << 30))))
         try log.setHasOtherReplicas(hasOtherReplicas)

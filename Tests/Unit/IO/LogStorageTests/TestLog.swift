@@ -114,7 +114,7 @@ struct TestLog {
     @discardableResult
     mutating func acceptLoss(_ history: LogCheckpointState) throws -> [Range<Offset>] {
         let policy = SalvagePolicy(
-            store: SetAsideStore(in: "/data", on: system), repairsSegments: true)
+            store: SetAsideStore(in: "/data", on: system), keepsCorruptRanges: true)
         let result = try LogSalvage.run(policy, now: 1000) { policy throws(LogError) in
             try PartitionLog.open(
                 Self.partition, topicID: Self.topicID, in: Self.directory,

@@ -58,7 +58,7 @@ private final class SetAsideLog {
         acceptsLoss: Bool = false
     ) throws -> PartitionLog {
         let salvage = SalvagePolicy(
-            store: SetAsideStore(in: "/data", on: files), repairsSegments: true)
+            store: SetAsideStore(in: "/data", on: files), keepsCorruptRanges: true)
         func open(_ policy: SalvagePolicy) throws(LogError) -> PartitionLog {
             try PartitionLog.open(
                 TopicPartition("orders", 0), topicID: TopicID(UUID(high: 7, low: 9)), in: directory,
