@@ -16,9 +16,9 @@ from support.checker import check, read_all
 from support.clients.raw_client import RawClient, batch, produce_fields, record
 from support.cluster import run
 from support.storage.compacted import KeyedLoad, newest_on_disk
+from support.storage.log_directories import Directories
 from support.storage.missing_segments import SIZE, remove_with_indexes
 from support.storage.set_aside import MIB, read, restart, write
-from support.storage.log_directories import Directories
 from support.storage.small_disk import SKIP_REASON
 
 

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Configuration
 internal import Health
 internal import LogDirectories
+internal import LogIntegrity
 internal import LogManager
 internal import LogStorage
 internal import Model
