@@ -6,6 +6,7 @@ Each system has three nodes and its default durability, so only Martlet syncs. O
 import glob
 import json
 import os
+import pathlib
 import statistics
 import time
 from dataclasses import replace
@@ -70,6 +71,8 @@ class Operations:
         pattern = os.path.join(self.side.nodes[0].log_dirs[0], f"{TOPIC}-0", "*.log")
         sealed = {path: os.path.getsize(path) for path in sorted(glob.glob(pattern))[:-1]}
         assert sealed, "the log has no sealed segment"
+        if self.side.cluster.implementation == MARTLET:
+            self._wait_for_checkpoint(load.records)
 
         def compact():
             self.side.cluster.tool("configs", "--alter", "--topic", TOPIC, "--add-config", "cleanup.policy=compact")
@@ -101,6 +104,14 @@ class Operations:
         figures = self._measure_transfer(copy, load.volume)
         self.side.delete(TOPIC)
         return figures
+
+    def _wait_for_checkpoint(self, offset):
+        """Waits until the checkpointed recovery point, below which Martlet compacts, has reached `offset`."""
+        path = pathlib.Path(self.side.nodes[0].log_dirs[0], "recovery-point-offset-checkpoint")
+        deadline = time.monotonic() + LIMIT
+        while not path.exists() or f"{TOPIC} 0 {offset}" not in path.read_text().splitlines():
+            assert time.monotonic() < deadline, f"the recovery point did not reach {offset} within {LIMIT} s"
+            time.sleep(0.1)
 
     def _write_to_first_node(self, load, *configs):
         """Creates the topic with all partitions only on node 1, and writes the records of `load` to the disk."""
