@@ -229,14 +229,14 @@ class Nodes(TlsCase):
             stream.sendall(frame("ApiVersions", 0, client_id=None, correlation_id=correlation_id))
             self.assertEqual(decode("ApiVersions", 0, read_frame(stream), correlation_id)["ErrorCode"], 0)
 
-    def test_wide_requests_without_acknowledgements_are_stored_after_the_producer_has_closed(self):
+    def test_wide_requests_are_stored_after_the_producer_has_closed(self):
         topic = self.id().split(".")[-1]
         self.tool("topics", "--create", "--topic", topic, "--replica-assignment", ",".join(["1"] * 64))
         self.tool("get-offsets", "--topic", topic)
         context = ssl.create_default_context(cafile=self.certificates.authority)
         context.load_cert_chain(self.certificates.path("admin.pem"))
         plain = socket.create_connection(("127.0.0.1", self.cluster.port(1)), timeout=10)
-        fields = produce_fields(topic, [(index, batch(record(b"v"), 1)) for index in range(64)], acks=0)
+        fields = produce_fields(topic, [(index, batch(record(b"v"), 1)) for index in range(64)], acks=1)
         with context.wrap_socket(plain, server_hostname="localhost") as stream:
             # The broker receives the requests and the end of the stream in one read.
             stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)

@@ -18,6 +18,7 @@ from support.clients.raw_client import crc32c
 from support.cluster import Cluster, decode_binary, run
 from support.connect.databases import eventually
 from support.storage.corruption import flip
+from support.storage.set_aside import batches
 
 MIB = 1 << 20
 
@@ -361,6 +362,60 @@ class Corruption(unittest.TestCase):
             result.result(30)
         self.wait_for(1, "logCompacted partition=alone-0")
         self.assertEqual(self.numbers("alone"), list(range(19, 25)))
+
+    def test_a_fetch_in_the_offset_gap_before_a_corrupt_batch_fails(self):
+        self.begin(1, log_scrub_interval_ms=1000, log_cleaner_backoff_ms=20)
+        configs = dict(segment_bytes=MIB, cleanup_policy="compact", min_cleanable_dirty_ratio=0.01)
+        self.cluster.create_topic("alone", 1, 1, **configs)
+        # Compaction keeps the offsets 0 and 9 of the first segment.
+        for first, count, key in (0, 1, b"first"), (1, 9, b"repeated"), (10, 2, b"last"):
+            self.write("alone", count, first, key)
+        self.wait_for(1, "logCompacted partition=alone-0")
+        path = self.file(1, "alone", "log")
+        flip(path, os.path.getsize(path) - 1000)
+        self.wait_for(1, "segmentRepairFailed partition=alone-0")
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "g", "log_level": 0})
+        self.addCleanup(consumer.close)
+        consumer.assign([TopicPartition("alone", 0, 1)])
+        self.assertEqual(consumer.poll(30).error().code(), KafkaError.INVALID_MSG)
+
+    def test_the_rebuild_of_a_damaged_compacted_log_does_not_declare_the_old_log_expendable(self):
+        self.begin(log_scrub_interval_ms=1000)
+        self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB, cleanup_policy="compact")
+        self.write("orders", 5, key=b"one")
+        self.change_stopped_replica(2, lambda: flip(self.file(2, "orders", "log"), 150_000))
+        self.wait_for(2, "recordsSetAside partition=orders-0")
+        self.assertIn("impact=possibly-committed", self.cluster.nodes[2].tail(100_000))
+
+    def test_two_wrong_batch_lengths_are_reported_and_their_repair_loses_no_record(self):
+        self.begin(1, log_scrub_interval_ms=-1)
+        self.cluster.create_topic("alone", 1, 1, segment_bytes=MIB)
+        self.write("alone", 25)
+        node = self.cluster.nodes[1]
+        starts = [start for _, start in batches(node, "alone")]
+
+        def change_lengths():
+            # The first length points beyond the segment, and the second one points into the next batch.
+            with open(self.file(1, "alone", "log"), "r+b") as file:
+                for index, length in (2, 50 * MIB), (7, 150_000):
+                    file.seek(starts[index] + 8)
+                    file.write(struct.pack(">i", length))
+
+        self.change_stopped_replica(1, change_lengths)
+        self.verify(1, "alone")
+        self.wait_for(1, "segmentRepairFailed partition=alone-0")
+        accept_loss = ("storage", "accept-loss", "-c", node.config, "--partition", "alone-0", "--yes")
+        self.change_stopped_replica(1, lambda: run(*accept_loss))
+        self.assertEqual(self.numbers("alone"), list(range(25)))
+
+    def test_a_shorter_scrub_interval_applies_without_a_restart(self):
+        self.begin(1)
+        self.cluster.create_topic("alone", 1, 1, segment_bytes=MIB)
+        self.write("alone", 12)
+        flip(self.file(1, "alone", "log"), 150_000)
+        broker = ["--bootstrap-server", self.cluster.bootstrap, "--entity-type", "brokers", "--entity-default"]
+        run("configs", *broker, "--alter", "--add-config", "log.scrub.interval.ms=1000")
+        self.wait_for(1, "segmentRepairFailed partition=alone-0")
 
     def status(self):
         return run("status", "--bootstrap-server", self.cluster.bootstrap, check=False).stdout

@@ -23,13 +23,15 @@ public struct ReadCheck: Sendable {
     }
 
     private let offsets: Range<Offset>
+    /// The size of the whole slice in bytes.
+    private let size: Int
     private let epochs: LeaderEpochCache
     /// The offset ranges in which gaps between batches may be valid, for example after compaction.
     private var sparseRanges: [Range<Offset>] = []
 
     init(_ slice: LogSlice, in spans: SegmentSpans, epochs: LeaderEpochCache) {
         offsets = slice.start.offset..<max(slice.start.offset.next, slice.end)
-        self.epochs = epochs
+        (size, self.epochs) = (slice.count, epochs)
         spans.forEach(in: slice.start.position..<slice.start.position + slice.count) { span in
             if span.epoch == nil { sparseRanges.append(span.offsets) }
         }
@@ -53,7 +55,9 @@ public struct ReadCheck: Sendable {
                 }
                 start = batch.nextOffset
             }
-            return .valid(batches.position)
+            // A slice has only complete batches. A client would fetch its partial first batch again forever.
+            let isCutOff = batches.position == 0 && bytes.count == size && size > 0
+            return isCutOff ? .corrupt(start..<start.next) : .valid(batches.position)
         } catch {
             return .corrupt(start..<start.next)
         }

@@ -59,23 +59,24 @@ struct BatchSearch {
         return try file.readExactly(at: Int64(position), count: RecordBatchHeader.size)
     }
 
-    /// Follows the length fields from `start` while the offsets ascend. Returns the position at which that ends, and
-    /// the offset after the last batch.
-    func chain(from start: Int) throws(LogError) -> (position: Int, nextOffset: Offset?) {
+    /// Follows the length fields from `start` while the offsets ascend. Returns the position of the last batch, the
+    /// position after it, and the offset after it.
+    func chain(from start: Int) throws(LogError) -> (last: Int, end: Int, nextOffset: Offset?) {
         var scanner = BatchScanner(file, from: start, to: end, window: LogLimits.replayWindow)
-        var nextOffset: Offset?
+        var (last, nextOffset) = (start, Offset?.none)
         while let header = try scanner.header(), header.baseOffset >= nextOffset ?? .zero {
-            nextOffset = header.nextOffset
+            (last, nextOffset) = (scanner.position, header.nextOffset)
             scanner.skip(header)
         }
-        return (scanner.position, nextOffset)
+        return (last, scanner.position, nextOffset)
     }
 
     /// Returns the first batch of the log that follows the corrupt batch at `position`.
     ///
     /// A record's value may itself contain valid batches. The search therefore first tries the position that the
     /// corrupt batch's length field gives. A batch at any other position is accepted only if its successors lead to the
-    /// end of the file or to a header with the next offset, whereas embedded batches end in the middle of a record.
+    /// end of the file, to a header with the next offset or to an intact batch with a wrong length.
+    /// Embedded batches instead end in the middle of a record.
     ///
     /// - Parameters:
     ///   - expected: the base offset that the corrupt batch should have.
@@ -99,14 +100,19 @@ struct BatchSearch {
         for _ in 0..<Self.maxCandidates {
             guard let start = try firstValidBatch(from: begin) else { return nil }
             let chain = try chain(from: start)
-            let following: Int64? = try headerBytes(at: chain.position)?.integer(at: 0)
-            if chain.position == end || following == chain.nextOffset?.rawValue,
-                let found = try match(at: start)
-            {
-                return found
-            }
-            begin = max(chain.position, start + 1)
+            let following: Int64? = try headerBytes(at: chain.end)?.integer(at: 0)
+            let isContinued = chain.end == end || following == chain.nextOffset?.rawValue
+            let isLog = isContinued ? true : try isIntact(at: chain.last, butNotUpTo: chain.end)
+            if isLog, let found = try match(at: start) { return found }
+            begin = max(chain.end, start + 1)
         }
         return nil
+    }
+
+    /// Returns true if the batch at `position` has a valid CRC, but ends elsewhere than its length field states.
+    private func isIntact(at position: Int, butNotUpTo statedEnd: Int) throws(LogError) -> Bool {
+        let next = try firstValidBatch(from: position + 1) ?? end
+        guard next != statedEnd else { return false }
+        return try CorruptBatch(in: self, at: position, upTo: next)?.passesCRC == true
     }
 }

@@ -37,7 +37,7 @@ enum ProduceHandler {
         let throttleTime = shard.context.charge(context.frame.count, to: context, .producerByteRate)
         let throttleEnd = shard.context.loop.now + throttleTime
         connection?.mute(for: throttleTime)
-        let isWide = plan.count >= ClientConnection.wideRequestPartitionsMin
+        let isWide = request.acks != 0 && plan.count >= ClientConnection.wideRequestPartitionsMin
         if isWide { connection?.hasWideRequestInFlight = true }
         let operation = ProduceOperation(partCount: plan.count) { outcomes in
             if isWide { connection?.hasWideRequestInFlight = false }

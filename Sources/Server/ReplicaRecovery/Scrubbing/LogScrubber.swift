@@ -77,15 +77,17 @@ final class LogScrubber {
         damageMonitor = DamageMonitor(replicaManager, metrics: metrics)
     }
 
-    /// Starts a scrub round every `log.scrub.interval.ms`.
-    func start() {
+    /// Starts a scrub round every `log.scrub.interval.ms`. A change of that setting applies within ten seconds.
+    ///
+    /// - Parameter waited: The time since the start of the previous round.
+    func start(after waited: Duration = .zero) {
         let interval = context.brokerSettings.duration("log.scrub.interval.ms")
-        // If scrubbing is disabled, check hourly whether it has been enabled.
-        let delay = interval > .zero ? interval : .hours(1)
+        let delay = min(interval > .zero ? max(interval - waited, .zero) : .hours(1), .seconds(10))
         context.loop.scheduleTimer(at: context.loop.now + delay) { [weak self] in
             guard let self, !self.context.isClosed else { return }
-            if interval > .zero { self.beginRounds() }
-            self.start()
+            let isDue = interval > .zero && waited + delay >= interval
+            if isDue { self.beginRounds() }
+            self.start(after: isDue ? .zero : waited + delay)
         }
     }
 

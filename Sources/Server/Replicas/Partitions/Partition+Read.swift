@@ -161,6 +161,10 @@ extension Partition {
         do throws(LogError) {
             let slice = try readSlice(
                 of: target, for: reader, upTo: end, limit: limit, minOneBatch: allowsOversizedBatch)
+            // Compaction may have removed all batches between the fetch offset and the damaged range.
+            if let corruptRange, corruptRange.from == end, slice.isEmpty, allowsOversizedBatch {
+                return damagedResult(corruptRange, at: target.fetchOffset, for: reader)
+            }
             result.epochStarts = epochStarts(of: target, for: reader, upTo: slice.end)
             result.hasMore = slice.end < end
             result.isResponseFull = limit < target.maxBytes && result.hasMore

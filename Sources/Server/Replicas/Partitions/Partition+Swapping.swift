@@ -181,8 +181,8 @@ extension Partition {
 
     /// Indicates whether committed records might be lost when this follower rebuilds its log.
     ///
-    /// The replacement of a damaged log loses nothing if the new log has a record at every offset. Otherwise, the
-    /// result is `.noLoss` only if both of these conditions hold:
+    /// The replacement of a damaged log loses nothing if the new log has all its intact records and no offset gap.
+    /// Otherwise, the result is `.noLoss` only if both of these conditions hold:
     ///
     /// - The log is replaced only because the follower may have missed tombstones or transaction markers that
     ///   compaction has removed.
@@ -191,9 +191,8 @@ extension Partition {
     ///
     /// With `.noLoss`, the broker may delete the old log when disk space is low, so that old logs do not fill the disk.
     private func impact(ofReplacingLogBy new: PartitionLog) -> SetAsideImpact {
-        if rebuildCause == .damage, !new.mayHaveOffsetGaps, !context.isDeletionHeld {
-            return .noLoss
-        }
+        let hasIntactRecords = lifecycle.rebuild?.replacement?.keepsIntactRecords == true
+        if hasIntactRecords, !new.mayHaveOffsetGaps, !context.isDeletionHeld { return .noLoss }
         let isOrdinary =
             rebuildCause == .missedCompaction && !context.isDeletionHeld
             && context.image.broker(assigned.leader)?.isMartlet == true

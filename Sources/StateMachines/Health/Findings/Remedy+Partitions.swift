@@ -15,7 +15,8 @@ extension Remedy {
         "wait until the reassignment has copied the new replica")
 
     static let allowRebuild = keepingData(
-        "free twice the log's size on the disk, and let another replica lead until the broker logs replicaRebuilt"
+        "free twice the log's size on the disk, and let another replica lead until the broker logs replicaRebuilt; "
+            + "a compacted log needs one replica without damage, so otherwise restore the files of one replica"
     )
 
     static let lowerMinInSync = keepingData(
