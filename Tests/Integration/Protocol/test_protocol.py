@@ -12,7 +12,7 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record.memory_records import MemoryRecordsBuilder
 
-from support.clients.raw_client import ConnectionClosed, RawClient, batch, frame, produce_fields, record, sized, until
+from support.clients.raw_client import RawClient, batch, frame, produce_fields, record, sized, until
 from support.clients.request_specs import RequestSpec
 from support.cluster import Cluster, run
 
@@ -817,7 +817,7 @@ class Protocol(unittest.TestCase):
         fields = produce_fields(topic, [(index, batch(record(b"v"), 1)) for index in range(64)], acks=0)
         connection.send(frame("Produce", 9, **fields))
         # Other brokers lead some of the partitions, so this broker closes the connection.
-        self.assertRaises(ConnectionClosed, connection.receive)
+        self.assertIsNone(connection.receive())
         self.assertEqual(pauses(), before)
 
     def test_invalid_acks_take_precedence_over_a_batch_without_records_but_not_over_two_batches(self):

@@ -367,12 +367,11 @@ class Corruption(unittest.TestCase):
         self.begin(1, log_scrub_interval_ms=1000, log_cleaner_backoff_ms=20)
         configs = dict(segment_bytes=MIB, cleanup_policy="compact", min_cleanable_dirty_ratio=0.01)
         self.cluster.create_topic("alone", 1, 1, **configs)
-        # Compaction keeps the offsets 0 and 9 of the first segment.
-        for first, count, key in (0, 1, b"first"), (1, 9, b"repeated"), (10, 2, b"last"):
+        # Compaction keeps only offset 0 of the first segment, and the offsets 10 and 19 of the second segment.
+        for first, count, key in (0, 1, b"first"), (1, 10, b"repeated"), (11, 10, b"last"):
             self.write("alone", count, first, key)
-        self.wait_for(1, "logCompacted partition=alone-0")
-        path = self.file(1, "alone", "log")
-        flip(path, os.path.getsize(path) - 1000)
+        self.wait_for(1, "upTo=20")
+        flip(self.file(1, "alone", "log", base=10), 1000)
         self.wait_for(1, "segmentRepairFailed partition=alone-0")
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "g", "log_level": 0})
         self.addCleanup(consumer.close)
