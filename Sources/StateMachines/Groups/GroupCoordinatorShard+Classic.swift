@@ -29,6 +29,11 @@ extension GroupCoordinatorShard {
                 context.write(shard.streams.tombstones(of: request.groupID))
             }
             if shard.classic[request.groupID] == nil {
+                // Only a new member creates a classic group.
+                guard request.memberID.isEmpty else {
+                    context.reply(ticket, .joined(.failure(.unknownMemberId, request.memberID)))
+                    return
+                }
                 let group = ClassicGroup(id: request.groupID)
                 // As in Kafka, a new group survives a failover before its first rebalance has completed.
                 if !shard.isSimple(group.id) { context.write([group.record(context)]) }
@@ -48,8 +53,12 @@ extension GroupCoordinatorShard {
         guard classic[request.groupID] == nil, !consumers.has(request.groupID),
             !streams.has(request.groupID), !shares.has(request.groupID)
         else { return nil }
-        if !request.memberID.isEmpty { return .unknownMemberId }
-        return groupCount < groupsMax ? nil : .groupMaxSizeReached
+        if request.memberID.isEmpty { return groupCount < groupsMax ? nil : .groupMaxSizeReached }
+        // A simple group is an empty classic group, which checks the protocols before the member ID.
+        let isInconsistent =
+            isSimple(request.groupID)
+            && !ClassicGroup(id: request.groupID).supports(request.protocolType, request.protocols)
+        return isInconsistent ? .inconsistentGroupProtocol : .unknownMemberId
     }
 
     /// Handles a SyncGroup request. The response may be deferred until the leader's assignment is committed.

@@ -40,6 +40,26 @@ struct ClassicGroupTests {
         #expect(!fixture.failOver().shard.exists("g"))
     }
 
+    @Test func `JoinGroup checks the protocols before the member ID only in a classic group`()
+        throws
+    {
+        let fixture = GroupCoordinatorFixture()
+        fixture.shard.image = try GroupCoordinatorFixture.image([("t", 1)])
+        #expect(fixture.commit("simple") == .offsets([.none]))
+        var consumer = FakeConsumer(id: "one")
+        fixture.sendHeartbeat(&consumer)
+        fixture.sendHeartbeat(&consumer) { $0.epoch = -1 }
+        func error(in group: Identifier, type: Identifier) -> ErrorCode? {
+            fixture.joined(fixture.join(group, "unknown") { $0.protocolType = type })?.error
+        }
+        #expect(error(in: "simple", type: "") == .inconsistentGroupProtocol)
+        #expect(error(in: "simple", type: "consumer") == .unknownMemberId)
+        #expect(error(in: "missing", type: "") == .unknownMemberId)
+        // The group "g" is an empty consumer group.
+        #expect(error(in: "g", type: "") == .unknownMemberId)
+        #expect(fixture.shard.classic["g"] == nil)
+    }
+
     @Test func `SyncGroup responses are sent only after the leader's assignment is committed`() {
         let fixture = GroupCoordinatorFixture()
         let tickets = (0..<2).map { _ in fixture.join(requiresKnownMemberID: false) }
