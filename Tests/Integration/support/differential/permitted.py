@@ -301,6 +301,46 @@ def is_throttled_after_abandoned_request(difference):
     return False
 
 
+def accepted_joins(difference):
+    """Returns the fields of the joining heartbeats that Kafka has accepted in the step's group, up to this step."""
+    group = difference.step.fields.get("GroupId")
+    steps = zip(difference.history.steps, (*difference.earlier, difference.observations[0]))
+    return [
+        step.fields
+        for step, observation in steps
+        if isinstance(step, Request)
+        and (step.api, step.fields.get("GroupId"), step.fields.get("MemberEpoch")) == (difference.api, group, 0)
+        and isinstance(response := observation.get("Response"), dict)
+        and response["ErrorCode"] == 0
+    ]
+
+
+def follows_change_of_instance_id(difference):
+    """Returns true if Kafka withholds the partitions of a member with a new instance ID, or reserves the old ID."""
+    if difference.api != "ConsumerGroupHeartbeat":
+        return False
+    instances, changed_members, old_instances = {}, set(), set()
+    for join in accepted_joins(difference):
+        member, instance = join["MemberId"], join.get("InstanceId")
+        if instance and instances.get(member, instance) != instance:
+            changed_members.add(member)
+            old_instances.add(instances[member])
+        instances[member] = instance or instances.get(member)
+    fields = difference.step.fields
+    if difference.is_error():
+        return fields.get("InstanceId") in old_instances - {None}
+    is_withheld = "Assignment" in difference.path and difference.kafka == ABSENT
+    return is_withheld and fields.get("MemberId") in changed_members
+
+
+def breaks_tie_between_processes(difference):
+    """Returns true if the active tasks differ in a group in which a process ID is not one of the scenario's IDs."""
+    if difference.api != "StreamsGroupHeartbeat" or "ActiveTasks" not in difference.path:
+        return False
+    processes = {join.get("ProcessId") or "" for join in accepted_joins(difference)}
+    return len(processes) > 1 and not all(each.startswith("process-") for each in processes)
+
+
 # After Kafka's exception in one of the first APIs, both systems still have the same state.
 THROWING_WITHOUT_EFFECT = ("Fetch", "OffsetFetch", "DescribeShareGroupOffsets", "DescribeTopicPartitions")
 THROWING_WITHOUT_EFFECT += ("WriteTxnMarkers", "CreateDelegationToken", "Metadata")
@@ -325,6 +365,16 @@ PERMITTED = (
     Entry(
         "A static member of a consumer group that joins again with its current member ID, without having left",
         lambda d: d.api == "ConsumerGroupHeartbeat" and d.is_error(UNRELEASED_INSTANCE_ID) and d.martlet == 0,
+        Scope.HISTORY,
+    ),
+    Entry(
+        "A member of a consumer group that joins again with its member ID and a new instance ID",
+        follows_change_of_instance_id,
+        Scope.HISTORY,
+    ),
+    Entry(
+        "The choice between equally loaded processes for a task of a streams group",
+        breaks_tie_between_processes,
         Scope.HISTORY,
     ),
     Entry(
