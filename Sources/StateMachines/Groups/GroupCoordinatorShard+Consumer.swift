@@ -108,13 +108,7 @@ extension GroupCoordinatorShard {
         let id = draft.group.id
         let before = draft.group.members[member.id]
         if member != before { draft.add(ConsumerGroupRecordFactory.memberRecord(id, member)) }
-        // A new member that subscribes only to an unresolved regex cannot receive partitions yet. The group epoch is
-        // therefore bumped only when the regex has been resolved.
-        let awaitsResolution =
-            member.topics.isEmpty && member.pattern.map { draft.group.patterns[$0] == nil } == true
-        let hasChanged =
-            before.map { member.topics != $0.topics || member.pattern != $0.pattern }
-            ?? !awaitsResolution
+        let hasChanged = draft.group.needsNewEpoch(for: member, replacing: before)
         if member.pattern != before?.pattern {
             draft.removeUnusedPatterns()
             if let pattern = member.pattern, draft.group.patterns[pattern] == nil {

@@ -79,6 +79,16 @@ extension ConsumerGroupDraft {
 }
 
 extension ConsumerGroup {
+    /// Returns true if the change of a member's subscription bumps the group epoch. A new member starts with an empty
+    /// subscription. An unresolved regex bumps the epoch only when it has been resolved, unless it replaces a regex
+    /// whose topics need a new owner.
+    func needsNewEpoch(for member: ConsumerMember, replacing before: ConsumerMember?) -> Bool {
+        guard member.topics == before?.topics ?? [] else { return true }
+        guard member.pattern != before?.pattern else { return false }
+        guard let pattern = member.pattern, patterns[pattern] == nil else { return true }
+        return before?.pattern.flatMap { patterns[$0] }?.topics.isEmpty == false
+    }
+
     /// Returns the time until the assignment interval allows the next target assignment.
     func timeUntilNextAssignment(_ image: MetadataImage, _ context: GroupEventContext) -> Duration {
         EffectiveGroupTimings(of: id, image, context.settings.consumer).timeUntilNextAssignment(
@@ -121,14 +131,17 @@ extension ConsumerGroup {
         }
     }
 
-    /// Returns an FNV-1a hash of the subscribed topics' names, IDs, partition counts and racks.
+    /// Returns an FNV-1a hash of the subscribed topics' names, IDs, partition counts and racks. Without topics the hash
+    /// is 0, which is also the hash of a new group.
     func hash(of image: MetadataImage) -> Int64 {
+        let topics = assignableTopics(in: image)
+        guard !topics.isEmpty else { return 0 }
         var hash = FNV1a()
         func mix(_ text: String) {
             hash.combine(bytes: text.utf8)
             hash.combine(0xff)
         }
-        for topic in assignableTopics(in: image) {
+        for topic in topics {
             mix(topic.name.text)
             mix(topic.id.description)
             mix(String(topic.partitionCount))
