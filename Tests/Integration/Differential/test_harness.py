@@ -95,6 +95,36 @@ class Comparison(unittest.TestCase):
         self.assertIsNotNone(compare(0, 2))
         self.assertIsNotNone(compare(2, 1))
 
+    def test_the_latest_offset_may_differ_only_if_kafka_lists_a_stable_offset_below_the_log_start_offset(self):
+        def response(**partition):
+            return {"Response": {"Topics": {"[@a]": {"Partitions": {"[0]": partition}}}}}
+
+        def compare(*offsets, isolation=1):
+            listing = Request("x", "ListOffsets", 8, {"IsolationLevel": isolation, "Timestamp": -1})
+            history = History(0, STEADY, (Request("x", "DeleteRecords", 1, {}), listing))
+            return first_difference(history, *([response(LowWatermark=2), response(Offset=each)] for each in offsets))
+
+        self.assertIsNone(compare(0, 2))
+        self.assertIsNotNone(compare(0, 3))
+        self.assertIsNotNone(compare(3, 2))
+        self.assertIsNotNone(compare(0, 2, isolation=0))
+
+    def test_an_empty_share_fetch_may_repeat_only_after_deleted_records_and_a_closed_session(self):
+        records = [{"FirstOffset": 3}]
+
+        def compare(first_api="DeleteRecords", first_records=(), epoch=-1):
+            fetch = Request("a", "ShareFetch", 1, {"ShareSessionEpoch": 0})
+            acknowledge = Request("a", "ShareAcknowledge", 1, {"ShareSessionEpoch": epoch})
+            history = History(0, STEADY, (Request("x", first_api, 1, {}), fetch, acknowledge, fetch))
+            earlier = [{}, {"Response": {"AcquiredRecords": list(first_records)}}, {}]
+            sides = ([*earlier, {"Response": {"AcquiredRecords": each}}] for each in (records, []))
+            return first_difference(history, *sides)
+
+        self.assertIsNone(compare())
+        self.assertIsNotNone(compare(first_api="Metadata"))
+        self.assertIsNotNone(compare(first_records=records))
+        self.assertIsNotNone(compare(epoch=1))
+
     def test_a_missing_array_element_is_a_difference(self):
         difference = self.compare([{}, {"Members": {"[a]": {}}}], [{}, {"Members": []}])
         self.assertEqual((difference.index, difference.martlet), (1, permitted.ABSENT))

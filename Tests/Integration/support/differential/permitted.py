@@ -14,8 +14,8 @@ ABSENT, CLOSED = "<absent>", "connection closed"
 UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
 OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID, INVALID_REQUIRED_ACKS = 45, 87, 111, 21
 UNKNOWN_MEMBER_ID, INVALID_TXN_STATE, THROTTLING_QUOTA_EXCEEDED, PRODUCER_FENCED = 25, 48, 89, 90
-# The timestamp in ListOffsets that selects the record with the largest timestamp.
-MAX_TIMESTAMP = -3
+# The timestamps in ListOffsets that select the end of the log, and the record with the largest timestamp.
+LATEST_TIMESTAMP, MAX_TIMESTAMP = -1, -3
 # These fields contain sentences for people.
 PROSE_FIELDS = {"ErrorMessage", "AcknowledgeErrorMessage", "BatchIndexErrorMessage", "StatusDetail", "Documentation"}
 # The rows for differences that observations do not contain: prose, the order of sets, and partial batches.
@@ -239,6 +239,22 @@ def is_stable_offset_below_log_start(difference):
     return 0 <= difference.kafka < start == difference.martlet
 
 
+def lists_stable_offset_below_log_start(difference):
+    """Returns true if Kafka's latest `read_committed` offset is below the log start offset, and Martlet's equals it."""
+    if (difference.api, difference.field) != ("ListOffsets", "Offset") or 1 not in values_of(
+        difference, "IsolationLevel"
+    ):
+        return False
+    _, _, topic, _, partition, _ = difference.path
+    deletions = earlier_responses(difference, lambda step: step.api == "DeleteRecords")
+    topics = ((each["Topics"] or {}).get(topic, {}) for each in deletions)
+    results = ((each.get("Partitions") or {}).get(partition, {}) for each in topics)
+    start = max((each.get("LowWatermark", -1) for each in results), default=-1)
+    return (
+        LATEST_TIMESTAMP in values_of(difference, "Timestamp") and 0 <= difference.kafka < start == difference.martlet
+    )
+
+
 def fails_sync_of_removed_member(difference):
     """Returns true if only Martlet responds to the held SyncGroup request of a member that the step has removed."""
     if difference.api != "SyncGroup" or len(difference.path) > 1 or difference.kafka != ABSENT:
@@ -268,6 +284,22 @@ def is_throttled_redelivery(difference):
     counts = [[n for name, n in schemas.walk(side) if name == "DeliveryCount"] for side in difference.observations]
     is_throttled = difference.api == "ShareFetch" and all(each and min(each) > 3 for each in counts)
     return is_throttled and follows(difference, lambda step: step.fields.get("ShareSessionEpoch") == -1)
+
+
+def skips_deleted_records_again(difference):
+    """Returns true if only Martlet's first fetch of a share session is empty, after an empty fetch of a closed session."""
+    if (difference.api, difference.field, difference.martlet) != ("ShareFetch", "AcquiredRecords", []):
+        return False
+    is_deleted = is_skipped = is_closed = False
+    for step, observation in zip(difference.history.steps, difference.earlier):
+        if not isinstance(step, Request):
+            continue
+        is_deleted |= step.api == "DeleteRecords"
+        if step.fields.get("ShareSessionEpoch") == -1:
+            is_closed = True
+        elif acquired := [value for name, value in schemas.walk(observation) if name == "AcquiredRecords"]:
+            is_skipped, is_closed = is_deleted and not any(acquired), False
+    return is_skipped and is_closed and difference.step.fields["ShareSessionEpoch"] == 0
 
 
 def follows_fault_in_static_rebalance(difference):
@@ -440,6 +472,11 @@ PERMITTED = (
         is_throttled_redelivery,
         Scope.HISTORY,
     ),
+    Entry(
+        "A share group whose start offset is below the log start offset, after the last share session was closed",
+        skips_deleted_records_again,
+        Scope.HISTORY,
+    ),
     Entry("A static member that restarts during a rebalance", follows_fault_in_static_rebalance, Scope.HISTORY),
     Entry("The records of a partition in a Fetch response", fills_space_of_partial_batch),
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
@@ -447,7 +484,7 @@ PERMITTED = (
     Entry("ListOffsets for the largest timestamp, if DeleteRecords has removed that record", finds_deleted_record),
     Entry(
         "The last stable offset, if DeleteRecords has removed a part of an open transaction's batch",
-        is_stable_offset_below_log_start,
+        lambda d: is_stable_offset_below_log_start(d) or lists_stable_offset_below_log_start(d),
     ),
     Entry("The epoch of a share group after AlterShareGroupOffsets", is_epoch_after_reset),
     Entry(
