@@ -325,9 +325,9 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(again, found)
 
     def test_share_start_offset_beyond_the_log_end_is_reset_and_skips_no_records(self):
-        self.set_up(self.text, epoch=1, start=100)
+        self.set_up(self.text, epoch=1, start=2**63 - 1)
         self.fetch("one", 0)
-        starts, deadline = {100}, time.monotonic() + 20
+        starts, deadline = set(), time.monotonic() + 20
         while starts != {0}:
             self.assertLess(time.monotonic(), deadline, starts)
             response = self.link.call(

@@ -76,10 +76,11 @@ class ShareGroups(RawRequestCase):
     def test_the_lag_of_a_share_group_is_negative_if_its_start_offset_is_beyond_the_log_end(self):
         self.join()
         self.assertEqual(self.beat(-1), NONE)
-        topics = [{"TopicName": self.name, "Partitions": [{"PartitionIndex": 0, "StartOffset": 3}]}]
-        self.assertEqual(self.ask("AlterShareGroupOffsets", 0, GroupId=self.name, Topics=topics)["ErrorCode"], NONE)
-        lags = {each["PartitionIndex"]: each["Lag"] for each in self.offsets()["Topics"][0]["Partitions"]}
-        self.assertEqual(lags[0], -3)
+        for start in 3, 2**63 - 1:
+            topics = [{"TopicName": self.name, "Partitions": [{"PartitionIndex": 0, "StartOffset": start}]}]
+            self.assertEqual(self.ask("AlterShareGroupOffsets", 0, GroupId=self.name, Topics=topics)["ErrorCode"], NONE)
+            lags = {each["PartitionIndex"]: each["Lag"] for each in self.offsets()["Topics"][0]["Partitions"]}
+            self.assertEqual(lags[0], -start)
 
     def test_share_group_uses_its_group_level_heartbeat_interval(self):
         self.tool(

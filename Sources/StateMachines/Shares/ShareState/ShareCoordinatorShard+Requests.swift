@@ -6,15 +6,13 @@ extension ShareCoordinatorShard {
     /// Handles InitializeShareGroupState. Sets the start offset and discards the previous delivery state.
     ///
     /// - Parameter startOffset: The start offset, or -1 to determine it at the first fetch. As in Kafka, any lower
-    ///   offset selects the log start offset.
+    ///   offset selects the log start offset. The offset has no upper bound, so arithmetic on it can overflow.
     public func initialize(
         _ key: ShareStateKey, stateEpoch: Int32, startOffset: Offset, _ ticket: RequestTicket,
         time: Timestamp
     ) -> [ShareStateEffect] {
         let known = entries[key]?.state
-        guard key.isValid, stateEpoch >= 0, startOffset <= Self.startOffsets.upperBound else {
-            return reject(ticket, .invalidRequest)
-        }
+        guard key.isValid, stateEpoch >= 0 else { return reject(ticket, .invalidRequest) }
         guard stateEpoch >= known?.stateEpoch ?? 0 else {
             return reject(ticket, .fencedStateEpoch)
         }
@@ -70,9 +68,7 @@ extension ShareCoordinatorShard {
         guard write.stateEpoch == -1 || write.stateEpoch == known.stateEpoch else {
             return reject(ticket, .fencedStateEpoch)
         }
-        guard Self.startOffsets.contains(write.startOffset) else {
-            return reject(ticket, .invalidRequest)
-        }
+        guard write.startOffset >= .none else { return reject(ticket, .invalidRequest) }
         return store(key, write, PendingShareStateReply(ticket: ticket, reply: .done), time)
     }
 

@@ -13,9 +13,6 @@ public struct ShareCoordinatorShard: Sendable {
     /// The maximum number of state batches per share partition; more would not fit in one record. Partition leaders
     /// limit their in-flight records to the same number (`SharePartition.inFlightRecordsMax`).
     public static let batchesMax = 40_000
-    /// The range of valid share partition start offsets, where -1 means not yet known. The upper bound prevents
-    /// overflow when the records after the start offset are counted; no real log reaches it.
-    static let startOffsets = Offset.none...(Offset(.max) - Int64(Int32.max))
     /// The maximum number of share partitions that one maintenance round snapshots or deletes.
     static let maintenanceBatchMax = 100
     /// The pause between two maintenance rounds when work remains.

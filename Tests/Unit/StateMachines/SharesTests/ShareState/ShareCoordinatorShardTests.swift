@@ -33,15 +33,12 @@ struct ShareCoordinatorShardTests {
         #expect(fixture.log.isEmpty)
     }
 
-    @Test func `the share coordinator rejects a start offset too close to Int64.max`() {
+    @Test func `the share coordinator stores a start offset of Int64.max`() {
         let fixture = ShareCoordinatorFixture()
-        let last = Int64.max - Int64(Int32.max)
-        for start in [last + 1, .max] {
-            #expect(fixture.initialize(start: start) == .rejected(.invalidRequest))
-        }
-        #expect(fixture.initialize(start: last) == .done)
-        #expect(fixture.write(start: .max, complete: 5) == .rejected(.invalidRequest))
-        #expect(fixture.formattedState() == "0/0 \(last)+0 ")
+        #expect(fixture.initialize(start: .max) == .done)
+        #expect(fixture.formattedState() == "0/0 \(Int64.max)+0 ")
+        #expect(fixture.write(start: .max, complete: 5, "0-9:2x1") == .done)
+        #expect(fixture.failOver().formattedState() == "0/0 \(Int64.max)+5 ")
     }
 
     @Test
