@@ -333,15 +333,15 @@ def is_throttled_after_abandoned_request(difference):
     return False
 
 
-def accepted_joins(difference):
-    """Returns the fields of the joining heartbeats that Kafka has accepted in the step's group, up to this step."""
+def accepted_heartbeats(difference):
+    """Returns the fields of the heartbeats that Kafka has accepted in the step's group, up to this step."""
     group = difference.step.fields.get("GroupId")
     steps = zip(difference.history.steps, (*difference.earlier, difference.observations[0]))
     return [
         step.fields
         for step, observation in steps
         if isinstance(step, Request)
-        and (step.api, step.fields.get("GroupId"), step.fields.get("MemberEpoch")) == (difference.api, group, 0)
+        and (step.api, step.fields.get("GroupId")) == (difference.api, group)
         and isinstance(response := observation.get("Response"), dict)
         and response["ErrorCode"] == 0
     ]
@@ -352,7 +352,7 @@ def follows_change_of_instance_id(difference):
     if difference.api != "ConsumerGroupHeartbeat":
         return False
     instances, changed_members, old_instances = {}, set(), set()
-    for join in accepted_joins(difference):
+    for join in (each for each in accepted_heartbeats(difference) if each.get("MemberEpoch") == 0):
         member, instance = join["MemberId"], join.get("InstanceId")
         if instance and instances.get(member, instance) != instance:
             changed_members.add(member)
@@ -369,7 +369,7 @@ def breaks_tie_between_processes(difference):
     """Returns true if the active tasks differ in a group in which a process ID is not one of the scenario's IDs."""
     if difference.api != "StreamsGroupHeartbeat" or "ActiveTasks" not in difference.path:
         return False
-    processes = {join.get("ProcessId") or "" for join in accepted_joins(difference)}
+    processes = {each.get("ProcessId") for each in accepted_heartbeats(difference)} - {None}
     return len(processes) > 1 and not all(each.startswith("process-") for each in processes)
 
 
