@@ -60,7 +60,8 @@ enum ProtocolPage {
         return [
             "", "## Private APIs", "",
             "Only Martlet's nodes and tools use these APIs. ApiVersions advertises them only to a peer whose client",
-            "software name is `martlet`. [Formats](design/formats.md#between-nodes) lists their permissions.",
+            "software name is `martlet`, which the Swift libraries also send. [Formats](design/formats.md#between-nodes)",
+            "lists their permissions.",
             "", "| key | API | versions | available to | purpose |", "|---|---|---|---|---|",
         ] + rows
     }

@@ -55,8 +55,8 @@ extension PartitionInvariants {
 }
 
 extension InvariantChecker {
-    /// The upper bounds of the `TailBudget`. `bytesMax` bounds the memory of a whole node's tails. The bound for one log
-    /// directory is at most the disk size divided by `diskDivisor`.
+    /// The upper bounds of the `TailBudget`. `bytesMax` bounds the memory of a whole node's tails. The bound for one
+    /// log directory is at most the disk size divided by `diskDivisor`.
     private static let tailBudget = (bytesMax: 256 << 20, diskDivisor: 16)
     /// The disk space in bytes that a tail needs beyond its batches. That space uses no memory.
     private static let tailBlockSize = 4_096

@@ -176,12 +176,7 @@ extension Partition {
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {
                 context.node.leaderQuota.record(slice.count, at: context.loop.now)
             }
-            if case .consumer(readCommitted: true, _) = reader {
-                // List only the aborted transactions in the returned range. The rest of the log may contain many more.
-                result.abortedTransactions = try log.abortedTransactions(
-                    from: target.fetchOffset, to: slice.end
-                ).map { .init(producerID: $0.producerID, firstOffset: $0.firstOffset) }
-            }
+            try listAborted(from: target.fetchOffset, to: slice.end, in: &result, for: reader)
             return result
         } catch .offsetOutOfRange where isOnlyRemote(target.fetchOffset) {
             return readRemote(
@@ -190,6 +185,16 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Lists only the aborted transactions in the returned range. The rest of the log may contain many more.
+    private func listAborted(
+        from start: Offset, to end: Offset, in result: inout FetchPartitionResult,
+        for reader: FetchClient
+    ) throws(LogError) {
+        guard case .consumer(readCommitted: true, _) = reader else { return }
+        result.abortedTransactions = try log.abortedTransactions(from: start, to: end)
+            .map { .init(producerID: $0.producerID, firstOffset: $0.firstOffset) }
     }
 
     /// Handles a fetch by another replica whose log start offset is above this replica's. A leader sends a log start

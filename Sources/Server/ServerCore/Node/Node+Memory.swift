@@ -12,8 +12,8 @@ extension Node {
         memory.journalBytes(directoryCount: configuration.logDirectories.count)
     }
 
-    /// Returns the size of a socket buffer. A positive value in the configuration file applies if the memory plan allows
-    /// it. Otherwise the size from the memory plan replaces the value of `setting`.
+    /// Returns the size of a socket buffer. A positive value in the configuration file applies if the memory plan
+    /// allows it. Otherwise the size from the memory plan replaces the value of `setting`.
     public func socketBufferBytes(_ setting: String) -> Int {
         let configured = configuration.settings.int(setting)
         guard isSetInFile(setting, above: 0) else { return memory.socketBufferBytes ?? configured }

@@ -254,7 +254,10 @@ public final class SimulatedAdmin: @unchecked Sendable {
         _ handler: ResponseHandler<Request.Response>
     ) {
         attemptCount += 1
-        admin?.send(request, to: destination) { [weak self] result in
+        // A failover waits for a silent source for longer than the request timeout of the simulated clients.
+        let limit: Duration? = request is AlterClusterMirrorRequest ? .seconds(20) : nil
+        admin?.send(request, to: destination, within: limit, isDelayedByServer: limit != nil) {
+            [weak self] result in
             guard let self else { return }
             if let response = result.value?.message {
                 let error = handler.errorCode(response)
