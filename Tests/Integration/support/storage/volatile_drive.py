@@ -27,6 +27,8 @@ KEEP_PROBABILITIES = (0.1, 0.5, 0.9)
 FLUSH_WAIT = 0.2
 # The limit of every wait for the server, in seconds.
 TIMEOUT = 60
+# The status with which libfuse reports that it could not read the next request.
+FUSE_LOOP_FAILED = 8
 
 
 def missing_prerequisite():
@@ -153,7 +155,12 @@ def serve(image, mount_point, seed):
         os.execvp("false", ["false"])
 
     threading.Thread(target=follow_commands, daemon=True).start()
-    mfusepy.FUSE(drive, mount_point, foreground=True, nothreads=True, direct_io=True)
+    try:
+        mfusepy.FUSE(drive, mount_point, foreground=True, nothreads=True, direct_io=True)
+    except RuntimeError as error:
+        # The kernel aborts the connection if the unmount overtakes the request that closes the file.
+        if error.args != (FUSE_LOOP_FAILED,):
+            raise
 
 
 if __name__ == "__main__":
