@@ -7,6 +7,7 @@ import glob
 import json
 import os
 import pathlib
+import re
 import statistics
 import time
 from dataclasses import replace
@@ -72,7 +73,7 @@ class Operations:
         sealed = {path: os.path.getsize(path) for path in sorted(glob.glob(pattern))[:-1]}
         assert sealed, "the log has no sealed segment"
         if self.side.cluster.implementation == MARTLET:
-            self._wait_for_checkpoint(load.records)
+            self._wait_for_checkpoint(int(pathlib.Path(max(glob.glob(pattern))).stem))
 
         def compact():
             self.side.cluster.tool("configs", "--alter", "--topic", TOPIC, "--add-config", "cleanup.policy=compact")
@@ -106,11 +107,16 @@ class Operations:
         return figures
 
     def _wait_for_checkpoint(self, offset):
-        """Waits until the checkpointed recovery point, below which Martlet compacts, has reached `offset`."""
+        """Waits until the checkpointed recovery point, below which Martlet compacts, has passed `offset`."""
         path = pathlib.Path(self.side.nodes[0].log_dirs[0], "recovery-point-offset-checkpoint")
         deadline = time.monotonic() + LIMIT
-        while not path.exists() or f"{TOPIC} 0 {offset}" not in path.read_text().splitlines():
-            assert time.monotonic() < deadline, f"the recovery point did not reach {offset} within {LIMIT} s"
+
+        def recovery_point():
+            entry = path.exists() and re.search(rf"^{TOPIC} 0 (\d+)$", path.read_text(), re.MULTILINE)
+            return int(entry[1]) if entry else 0
+
+        while (reached := recovery_point()) <= offset:
+            assert time.monotonic() < deadline, f"the recovery point is {reached} after {LIMIT} s, not above {offset}"
             time.sleep(0.1)
 
     def _write_to_first_node(self, load, *configs):
