@@ -112,7 +112,7 @@ class Operations:
         deadline = time.monotonic() + LIMIT
 
         def recovery_point():
-            entry = path.exists() and re.search(rf"^{TOPIC} 0 (\d+)$", path.read_text(), re.MULTILINE)
+            entry = path.exists() and re.search(rf"^{TOPIC} 0 (\d+)", path.read_text(), re.MULTILINE)
             return int(entry[1]) if entry else 0
 
         while (reached := recovery_point()) <= offset:

@@ -19,10 +19,10 @@ OFFSET_METADATA_TOO_LARGE, INVALID_SESSION_TIMEOUT, INVALID_REQUEST = 12, 26, 42
 
 
 class ConsumerGroupRequests(RawRequestCase):
-    def join_consumer_member(self, **subscription):
+    def join_consumer_member(self, epoch=2, **subscription):
         fields = {"GroupId": self.name, "MemberId": "member", "RebalanceTimeoutMs": 60_000, "TopicPartitions": []}
         reply = self.ask("ConsumerGroupHeartbeat", 1, **fields, **subscription)
-        self.assertEqual((reply["ErrorCode"], reply["MemberEpoch"]), (NONE, 2), reply)
+        self.assertEqual((reply["ErrorCode"], reply["MemberEpoch"]), (NONE, epoch), reply)
 
     def test_heartbeat_with_an_instance_id_that_no_member_has_is_rejected(self):
         self.join_consumer_member(SubscribedTopicNames=["orders"])
@@ -90,7 +90,7 @@ class ConsumerGroupRequests(RawRequestCase):
         self.assertEqual([error(""), error(37 * "m")], 2 * [INVALID_REQUEST])
 
     def test_member_joins_with_only_an_empty_regular_expression(self):
-        self.join_consumer_member(SubscribedTopicRegex="")
+        self.join_consumer_member(epoch=1, SubscribedTopicRegex="")
 
     def test_member_without_a_regular_expression_is_described_with_an_empty_string(self):
         self.join_consumer_member(SubscribedTopicNames=["orders"])

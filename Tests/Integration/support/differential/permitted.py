@@ -343,7 +343,7 @@ def accepted_heartbeats(difference):
         if isinstance(step, Request)
         and (step.api, step.fields.get("GroupId")) == (difference.api, group)
         and isinstance(response := observation.get("Response"), dict)
-        and response["ErrorCode"] == 0
+        and response.get("ErrorCode") == 0
     ]
 
 
