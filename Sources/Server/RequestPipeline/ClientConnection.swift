@@ -28,7 +28,7 @@ package final class ClientConnection: ConnectionHandler {
     /// The number of partitions from which a Produce request that expects a response is *wide*. As in Kafka, the
     /// connection reads no further request until a wide request has completed.
     ///
-    /// A Java producer reserves a whole `batch.size` of its buffer for each batch in flight. Five wide requests in flight
+    /// A Java producer reserves a whole `batch.size` of its buffer for each batch in flight. Five wide requests
     /// would exhaust that buffer, and the producer would send every batch almost empty.
     package static let wideRequestPartitionsMin = 64
 
