@@ -6,6 +6,7 @@ import subprocess
 import time
 import unittest
 
+from support.clients.raw_client import until
 from support.cluster import Cluster
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
@@ -89,7 +90,8 @@ class Clients(unittest.TestCase):
         cluster = admin.describe_cluster().result(15)
         self.assertEqual(sorted(node.id for node in cluster.nodes), [1, 2, 3])
         admin.delete_topics([name])[name].result(15)
-        self.assertNotIn(name, admin.list_topics(timeout=10).topics)
+        # As in Kafka, another broker can respond before it has applied the deletion.
+        until(lambda: name not in admin.list_topics(timeout=10).topics, "the topic is deleted")
 
     def test_librdkafka_create_topics_without_waiting_still_returns_validation_errors(self):
         from confluent_kafka import KafkaException

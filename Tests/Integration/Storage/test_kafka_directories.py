@@ -178,9 +178,9 @@ class UnusableDirectories(RecordedDirectories):
         before = fingerprint(node.directory)
         checked = self.run_as(node, "migrate", "check", "--config", node.config)
         self.assertEqual(checked.returncode, 3, checked.stdout)
-        refused = self.run_as(node, "server-start", node.config)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn(cause, refused.stderr)
+        rejected = self.run_as(node, "server-start", node.config)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn(cause, rejected.stderr)
         if is_unchanged:
             self.assertEqual(fingerprint(node.directory), before)
 
@@ -230,17 +230,17 @@ class UnusableDirectories(RecordedDirectories):
         directories = node.properties["log.dirs"]
         node.write_config(log_dirs=node.directory)
         before = fingerprint(node.directory)
-        refused = self.run_as(node, "storage", "format", "-t", cluster.cluster_id, "-c", node.config)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn(f"(KAFKA_LOG_DIRS in a container) to {directories}.", refused.stderr)
+        rejected = self.run_as(node, "storage", "format", "-t", cluster.cluster_id, "-c", node.config)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn(f"(KAFKA_LOG_DIRS in a container) to {directories}.", rejected.stderr)
         self.assertEqual(fingerprint(node.directory), before)
 
     @unittest.skipUnless(os.geteuid() == 0, "only root can change the owner of a file")
     def test_replay_journal_names_the_owner_of_a_directory_that_it_may_not_write(self):
         node = self.extract_for_another_user("data-*/**/*")
-        refused = self.run_as(node, "storage", "replay-journal", "-c", node.config)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("docker run --user 0", refused.stderr)
+        rejected = self.run_as(node, "storage", "replay-journal", "-c", node.config)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("docker run --user 0", rejected.stderr)
 
     def extract_for_another_user(self, foreign):
         """Returns a node that runs as a user who owns all files except those that match the pattern `foreign`."""
