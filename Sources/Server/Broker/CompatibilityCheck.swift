@@ -100,8 +100,8 @@ public struct CompatibilityCheck: Sendable {
         }
     }
 
-    /// Rejects the node if it may not use its metadata directory or any of its log directories. As in Kafka, the node
-    /// starts without another such directory.
+    /// Throws if file permissions deny access to the metadata directory, or to all log directories. As in Kafka, the
+    /// node starts if at least one log directory is accessible.
     private func checkPermissions() throws(StartError) {
         var denied: [String: String] = [:]
         for path in configuration.directories {
@@ -136,8 +136,8 @@ public struct CompatibilityCheck: Sendable {
         }
     }
 
-    /// Rejects partition logs of Kafka that the node could not serve because of their place: two logs of one partition,
-    /// which Kafka rejects too, and logs whose metadata no controller has.
+    /// Throws if the directories that Kafka wrote have two logs of one partition, which Kafka rejects too. Also throws
+    /// if they have partition logs, but no controller has the metadata of these logs.
     private func checkPlacementOfKafkasLogs() throws(StartError) {
         var places: [TopicPartition: String] = [:]
         // A directory with a guard belongs to a Martlet node that crashed before its first checkpoint.

@@ -2,8 +2,8 @@ internal import ConnectAPI
 internal import ConnectFormats
 internal import ConnectorKit
 
-/// The transform that turns the documents in a change event of Debezium's MongoDB connector, which are strings, into
-/// structs. The result has the form of a relational database's change event.
+/// A transform for the change events of Debezium's MongoDB connector. It parses their JSON documents into structs, so
+/// the result has the form of a relational database's change event.
 final class MongoDebeziumTransform: Transformation {
     private enum ArrayHandling: String, CaseIterable { case array, document }
 

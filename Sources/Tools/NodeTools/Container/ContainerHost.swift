@@ -83,8 +83,8 @@ struct ContainerHost {
             ? mounted : formattedDirectories(nodeID: nodeID).first ?? mounted
     }
 
-    /// Throws if none of a node's directories is formatted, but the data directory of another image is. Some images
-    /// ignore a variable that names a log directory, so the node would start without the data that Kafka has written.
+    /// Throws if `directories` are all unformatted, and the default directory of another Kafka image has the node's
+    /// data. Some images ignore the configured log directory, so this node would otherwise start empty.
     func rejectUnusedData(outside directories: [String], nodeID: String) throws(ToolFailure) {
         guard !directories.contains(where: isFormatted),
             let found = formattedDirectories(nodeID: nodeID).first

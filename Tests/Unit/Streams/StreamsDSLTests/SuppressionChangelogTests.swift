@@ -11,7 +11,7 @@ import Testing
     private static func long(_ value: UInt8) -> [UInt8] { [0, 0, 0, 0, 0, 0, 0, value] }
     private static let null: [UInt8] = [255, 255, 255, 255]
 
-    /// The timestamp 5, the offset 6, the topic `t`, the partition 0, and the header count -1 of old releases.
+    /// A record context with timestamp 5, offset 6, topic `t` and partition 0. Old releases write -1 for no headers.
     private static let context = [long(5), long(6), sized([116]), [0, 0, 0, 0], null].flatMap { $0 }
     /// The old value 1 and the new value 2.
     private static let change = sized([1]) + sized([2])
