@@ -94,8 +94,8 @@ public final class InvariantChecker {
     /// The reason why the cluster is not fully healthy according to its metadata, or nil if it is healthy.
     public var unhealthyReason: String? { metadata.unhealthyReason }
 
-    /// Returns whether some partitions are leaderless and `broker` was the last leader of all of them.
-    public func lacksLeader(since broker: BrokerID) -> Bool { metadata.lacksLeader(since: broker) }
+    /// Returns whether some partitions are leaderless, and the last leader of each of them is one of `nodes`.
+    public func lacksLeader(since nodes: [BrokerID]) -> Bool { metadata.lacksLeader(since: nodes) }
 
     public func report(_ rule: Invariant, _ cause: String) { violationLog.report(rule, cause) }
 

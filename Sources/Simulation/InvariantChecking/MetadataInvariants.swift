@@ -175,14 +175,14 @@ final class MetadataInvariants {
         return cachedUnhealthyReason
     }
 
-    /// Returns whether some partitions are leaderless and `broker` was the last leader of all of them.
-    func lacksLeader(since broker: BrokerID) -> Bool {
+    /// Returns whether some partitions are leaderless, and the last leader of each of them is one of `brokers`.
+    func lacksLeader(since brokers: [BrokerID]) -> Bool {
         var lacks = false
         var isAll = true
         latest.forEachPartition { _, _, partition in
             guard partition.leader == nil else { return }
             lacks = true
-            isAll = isAll && (partition.isr + partition.lastKnownELR).allSatisfy { $0 == broker }
+            isAll = isAll && (partition.isr + partition.lastKnownELR).allSatisfy(brokers.contains)
         }
         return lacks && isAll
     }

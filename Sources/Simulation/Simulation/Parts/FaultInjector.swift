@@ -96,7 +96,7 @@ final class FaultInjector {
     /// True if a disk replacement destroyed the last in-sync replica of a partition that has no other eligible leader.
     /// The controller then waits for an operator to choose a leader.
     var needsUncleanElection: Bool {
-        cluster.nodes.contains { $0.hasReplacedDisk && cluster.checker.lacksLeader(since: $0.id) }
+        cluster.checker.lacksLeader(since: cluster.nodes.filter(\.hasReplacedDisk).map(\.id))
     }
 
     private func randomNode() -> SimulatedNode {
