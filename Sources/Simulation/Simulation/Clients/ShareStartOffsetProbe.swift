@@ -18,6 +18,7 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
     private let history: ShareGroupHistory
     private var admin: LoopAdmin?
     private var coordinator: BrokerID?
+    private var isStopped = false
 
     init(
         on host: SimulatedClientHost, group: Identifier, _ workload: Workload,
@@ -37,7 +38,11 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
         }
     }
 
+    /// Ends the polling after the request in flight.
+    func stop() { isStopped = true }
+
     private func scheduleNextProbe() {
+        guard !isStopped else { return }
         let loop = host.runtime.loop
         loop.scheduleTimer(at: loop.now + Self.interval) { [weak self] in self?.sendProbe() }
     }

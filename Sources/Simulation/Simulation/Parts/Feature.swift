@@ -7,6 +7,8 @@ enum Feature: String, CaseIterable, Sendable {
     case retention
     case deleteRecords
     case transactions
+    case consumerGroups
+    case shareGroups
     case tiering
     case backup
     /// Another cluster mirrors topics of this cluster.

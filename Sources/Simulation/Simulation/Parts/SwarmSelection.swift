@@ -86,8 +86,11 @@ struct SwarmSelection: Equatable, Sendable {
     /// Returns the probability that a seed selects the feature, in twelfths.
     private static func twelfths(of feature: Feature) -> UInt64 {
         // Select the journal often, because it is enabled by default. Select a mirror rarely, because simulating its
-        // second cluster is expensive.
-        [.journal: 9, .mirrorSource: 2, .mirrorDestination: 3][feature] ?? 4
+        // second cluster is expensive. The groups have their own kinds of seed too.
+        [
+            .journal: 9, .mirrorSource: 2, .mirrorDestination: 3, .consumerGroups: 3,
+            .shareGroups: 2,
+        ][feature] ?? 4
     }
 
     /// Returns the inverse of the probability that a seed selects the fault. For example, 5 means one seed in five.

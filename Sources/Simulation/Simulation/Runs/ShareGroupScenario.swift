@@ -25,6 +25,18 @@ public final class ShareGroupScenario {
     static let deliveriesMax: Int16 = 6
     static let group: Identifier = "sharers"
     static let deadLetterTopic: Identifier = "dlq.orders"
+    /// The broker settings that let locks and sessions expire, and the state topic shrink, within a run.
+    static let brokerSettings = [
+        "share.coordinator.state.topic.num.partitions=3",
+        "share.coordinator.snapshot.update.records.per.snapshot=10",
+        "share.coordinator.state.topic.prune.interval.ms=1000",
+        "group.share.min.record.lock.duration.ms=1000",
+        "group.share.record.lock.duration.ms=\(lock.inMilliseconds)",
+        "group.share.delivery.count.limit=\(deliveriesMax)",
+        "group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=500",
+        "group.share.min.session.timeout.ms=5000", "group.share.session.timeout.ms=5000",
+        "group.share.initialize.retry.interval.ms=1000",
+    ]
 
     public let cluster: SimulatedCluster
     public let history: ShareGroupHistory
@@ -54,16 +66,8 @@ public final class ShareGroupScenario {
         plan.settings = [
             "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
             "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
-            "share.coordinator.state.topic.num.partitions=3",
-            "share.coordinator.snapshot.update.records.per.snapshot=10",
-            "share.coordinator.state.topic.prune.interval.ms=1000",
-            "group.share.min.record.lock.duration.ms=1000",
-            "group.share.record.lock.duration.ms=\(Self.lock.inMilliseconds)",
-            "group.share.delivery.count.limit=\(Self.deliveriesMax)",
-            "group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=500",
-            "group.share.min.session.timeout.ms=5000", "group.share.session.timeout.ms=5000",
-            "group.share.initialize.retry.interval.ms=1000",
         ]
+        plan.settings += Self.brokerSettings
         plan.variesThreadCounts = true
         let cluster = SimulatedCluster(seed: seed, plan)
         self.cluster = cluster

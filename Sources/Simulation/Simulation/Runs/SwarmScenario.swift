@@ -35,7 +35,11 @@ final class SwarmScenario {
         oracle = HealthOracle(watching: [messages], on: cluster)
         cluster.needsOperator = { [weak injector] in injector?.needsUncleanElection ?? false }
         injector.onBitFlip = { _ in if !cluster.isChosen(oneIn: 4) { messages.readAgain() } }
-        var parts: [any SwarmPart] = [injector, records]
+        // The consumer group is the first part, so that it learns of an episode before the episode runs.
+        var parts: [any SwarmPart] =
+            selection.has(.consumerGroups) ? [ConsumerGroupWorkload(on: cluster)] : []
+        parts += [injector, records]
+        if selection.has(.shareGroups) { parts.append(ShareGroupWorkload(on: cluster)) }
         if selection.has(.transactions) {
             parts.append(TransactionWorkload(on: cluster, selection))
         }
@@ -270,5 +274,10 @@ extension ClusterSpec {
         if selection.has(.segmentDamage) || selection.has(.batchHeaderDamage) {
             settings.append("log.scrub.interval.ms=2000")
         }
+        if selection.has(.consumerGroups) {
+            settings += ConsumerGroupWorkload.brokerSettings(
+                offloadsAssignments: random.nextInt(2) == 0)
+        }
+        if selection.has(.shareGroups) { settings += ShareGroupScenario.brokerSettings }
     }
 }
