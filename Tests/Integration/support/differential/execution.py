@@ -26,7 +26,7 @@ from support.differential.history import (
     TopicId,
 )
 from support.differential.observations import Observer, observe
-from support.differential.permitted import CLOSED
+from support.differential.permitted import CLOSED, NO_RESPONSE
 from support.differential.testbed import (
     ADMIN,
     GROUP_TOPIC,
@@ -58,7 +58,7 @@ CLEANUP_CONFIGS = {
     "compact": {"cleanup.policy": "compact", "min.compaction.lag.ms": "0", "min.cleanable.dirty.ratio": "0"},
     "delete": {"retention.bytes": "1"},
 }
-HELD, NO_RESPONSE = "held", "no response"
+HELD = "held"
 
 
 def run(testbed, histories, expected=None):

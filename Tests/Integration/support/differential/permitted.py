@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from support.clients import schemas
 from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, repeats_partition
 
-ABSENT, CLOSED = "<absent>", "connection closed"
+ABSENT, CLOSED, NO_RESPONSE = "<absent>", "connection closed", "no response"
 UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
 OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID, INVALID_REQUIRED_ACKS = 45, 87, 111, 21
 UNKNOWN_MEMBER_ID, INVALID_TXN_STATE, THROTTLING_QUOTA_EXCEEDED, PRODUCER_FENCED = 25, 48, 89, 90
@@ -137,8 +137,8 @@ def produces_twice(difference):
     return difference.api == "Produce" and repeats_partition(difference.step)
 
 
-def is_rejected_for_earlier_sequence(difference):
-    """Returns true if only Kafka rejects a batch, and has also rejected the partition's latest transactional batch."""
+def follows_rejected_batch(difference):
+    """Returns true if Kafka has rejected the latest transactional batch for one of the step's partitions."""
 
     def batches(step):
         values = schemas.walk(step.fields) if isinstance(step, Request) else ()
@@ -147,10 +147,26 @@ def is_rejected_for_earlier_sequence(difference):
     def is_verified(step):
         return any(each.is_transactional and each.sequence in partitions for each in batches(step))
 
-    if not (difference.is_error(OUT_OF_ORDER_SEQUENCE_NUMBER) and difference.martlet == 0):
-        return False
     partitions = {each.sequence for each in batches(difference.step)}
     return any(map(schemas.error_codes, earlier_responses(difference, is_verified)[-1:]))
+
+
+def is_rejected_for_earlier_sequence(difference):
+    """Returns true if only Kafka rejects a batch after a rejected one. With `acks=0`, Kafka closes the connection."""
+    is_error = difference.is_error(OUT_OF_ORDER_SEQUENCE_NUMBER) and difference.martlet == 0
+    is_closed = (difference.kafka, difference.martlet) == (CLOSED, NO_RESPONSE)
+    return (is_error or is_closed) and follows_rejected_batch(difference)
+
+
+def accepts_gap_after_older_protocol(difference):
+    """Returns true if only Kafka accepts a KIP-890 producer's first batch although its sequence number is not 0."""
+    return (
+        (difference.api, difference.kafka, difference.martlet) == ("Produce", 0, OUT_OF_ORDER_SEQUENCE_NUMBER)
+        and difference.step.version >= 12
+        and any(getattr(each, "sequence_gap", 0) for each in values_of(difference, "Records"))
+        and follows(difference, lambda step: step.api == "Produce" and step.version < 12)
+        and follows_rejected_batch(difference)
+    )
 
 
 def has_invalid_acks_in_transaction(difference):
@@ -229,6 +245,15 @@ def finds_deleted_record(difference):
     is_skipped = kafka >= 0 and (martlet == -1 or martlet > kafka)
     is_largest = MAX_TIMESTAMP in values_of(difference, "Timestamp")
     return is_largest and is_skipped and follows(difference, lambda step: step.api == "DeleteRecords")
+
+
+def keeps_producer_after_restart(difference):
+    """Returns true if only Martlet lists a producer, and a fault has followed a DeleteRecords request."""
+    steps = difference.history.steps[: difference.index]
+    deletions = (n for n, step in enumerate(steps) if isinstance(step, Request) and step.api == "DeleteRecords")
+    has_restarted = any(isinstance(step, Fault) for step in steps[next(deletions, len(steps)) :])
+    is_listed = (difference.api, difference.field, difference.kafka) == ("DescribeProducers", "ActiveProducers", ABSENT)
+    return is_listed and has_restarted
 
 
 def is_stable_offset_below_log_start(difference):
@@ -450,6 +475,11 @@ PERMITTED = (
         is_rejected_for_earlier_sequence,
         Scope.HISTORY,
     ),
+    Entry(
+        "The first batch of a KIP-890 producer, after a rejected batch of its predecessor with the older protocol",
+        accepts_gap_after_older_protocol,
+        Scope.HISTORY,
+    ),
     Entry("A transactional Produce request with an invalid `acks`", has_invalid_acks_in_transaction, Scope.HISTORY),
     Entry(
         "A member with a changed topology that joins a streams group without members",
@@ -485,6 +515,11 @@ PERMITTED = (
     Entry(
         "The last stable offset, if DeleteRecords has removed a part of an open transaction's batch",
         lambda d: is_stable_offset_below_log_start(d) or lists_stable_offset_below_log_start(d),
+    ),
+    Entry(
+        "The state of a producer whose records DeleteRecords has removed, after a restart",
+        keeps_producer_after_restart,
+        Scope.HISTORY,
     ),
     Entry("The epoch of a share group after AlterShareGroupOffsets", is_epoch_after_reset),
     Entry(
