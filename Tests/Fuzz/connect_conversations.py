@@ -35,14 +35,15 @@ def schema_converters(s):
 
 
 def json_converter_and_transforms(s):
-    """Decodes mutated envelopes, and applies a transform with mutated settings to them."""
+    """Decodes mutated envelopes, and applies transforms with mutated settings to them."""
     plugins = s.read("connect", "/connector-plugins?connectorsOnly=false")
-    transform = s.rng.choice(
-        [plugin["class"] for plugin in plugins if plugin["type"] == "transformation" and "$Key" not in plugin["class"]]
-    )
-    settings = s.read("connect", f"/connector-plugins/{s.sometimes(transform, 0)}/config")
-    names = [setting["name"] for setting in settings]
+    transforms = [
+        plugin["class"] for plugin in plugins if plugin["type"] == "transformation" and "$Key" not in plugin["class"]
+    ]
     for _ in range(20):
+        transform = s.rng.choice(transforms)
+        settings = s.read("connect", f"/connector-plugins/{s.sometimes(transform, 0)}/config")
+        names = [setting["name"] for setting in settings]
         chosen = {name: TRANSFORM_SETTINGS[name] for name in names if name in TRANSFORM_SETTINGS}
         if names and s.rng.random() < 0.4:
             name = s.rng.choice(names)

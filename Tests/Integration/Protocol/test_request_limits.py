@@ -182,13 +182,20 @@ class RequestLimits(unittest.TestCase):
         )["Topics"][0]["Partitions"]
         self.assertEqual(
             [(partition["ErrorCode"], partition["Offset"]) for partition in partitions],
-            [(0, 0)] * 3 + [(INVALID_REQUEST, -1)] * 2,
+            [(0, 0)] * 3 + [(INVALID_REQUEST, -1)],
         )
 
-    def test_metadata_returns_a_topic_once_when_it_is_requested_with_many_topic_ids(self):
+    def test_metadata_returns_the_partitions_of_a_topic_at_most_once(self):
         self.client.create_topic(self.name)
-        topics = [{"Name": self.name, "TopicId": n.to_bytes(16, "big")} for n in range(100)]
-        self.assertEqual(len(self.client.call("Metadata", 12, Topics=topics)["Topics"]), 1)
+
+        def described(topic_ids):
+            topics = [{"Name": self.name, "TopicId": topic_id} for topic_id in topic_ids]
+            return [topic for topic in self.client.call("Metadata", 12, Topics=topics)["Topics"] if topic["Partitions"]]
+
+        (topic,) = described([bytes(16)] * 100)
+        self.assertEqual(len(described([topic["TopicId"]] * 100)), 1)
+        # As in Kafka, topic IDs take precedence over names.
+        self.assertEqual(described([n.to_bytes(16, "big") for n in range(100)]), [])
 
     def test_create_topics_rejects_excessive_partition_counts_before_replica_placement(self):
         topics = [{"Name": f"t{n}", "NumPartitions": 20_000, "ReplicationFactor": 1} for n in range(2000)]

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import tempfile
 
 KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
 NAMES = "DNS:localhost,IP:127.0.0.1"
@@ -126,13 +127,13 @@ class Certificates:
         return settings
 
     def properties(self, name=None, **more):
-        """Writes a Kafka client properties file, with a client certificate if `name` is given, and returns its path."""
-        path = self.path(f"{name or 'nobody'}.properties")
+        """Writes a new client properties file, with a client certificate if `name` is given, and returns its path."""
+        descriptor, path = tempfile.mkstemp(".properties", f"{name or 'nobody'}-", self.directory)
         settings = {"security.protocol": "SSL", "ssl.truststore.type": "PEM", "ssl.truststore.location": self.authority}
         if name:
             settings |= {"ssl.keystore.type": "PEM", "ssl.keystore.location": self.path(f"{name}.pem")}
         settings |= {key.replace("_", "."): value for key, value in more.items()}
-        with open(path, "w") as file:
+        with open(descriptor, "w") as file:
             file.writelines(f"{key}={value}\n" for key, value in settings.items())
         return path
 
