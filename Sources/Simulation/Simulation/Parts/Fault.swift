@@ -26,6 +26,8 @@ enum Fault: String, CaseIterable, Sendable {
 
     // Networks.
     case linkCut, isolation, networkPartition, slowLinks, halfOpenConnections, delayedConnection
+    /// A partition leader is cut off from all other nodes, and its clients must find the new leader in time.
+    case leaderIsolation
 
     // Disks.
     case diskStall, slowDisk, fullDisk, failedSync, ignoredSync, diskReplacement, directoryFailure
@@ -79,6 +81,8 @@ enum Fault: String, CaseIterable, Sendable {
 
     /// The point in a simulation run at which a fault is injected.
     enum Timing {
+        /// The fault precedes all other faults, because its check has a time limit that assumes a single fault.
+        case first
         /// The fault is injected at a random step, while earlier faults may still be in effect.
         case random
         /// The fault is injected when a certain event occurs, such as a log truncation.
@@ -93,6 +97,7 @@ enum Fault: String, CaseIterable, Sendable {
 
     var timing: Timing {
         switch self {
+        case .leaderIsolation: .first
         case .kill, .controllerKill, .shutdown, .pause, .clockJump, .powerLoss,
             .powerLossDuringWrite, .clusterPowerLoss, .longAbsence, .lastReplicaFailure,
             .electionStorm, .leaderMove, .linkCut, .isolation, .networkPartition, .slowLinks,

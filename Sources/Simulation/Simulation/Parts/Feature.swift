@@ -3,7 +3,7 @@
 enum Feature: String, CaseIterable, Sendable {
     /// Topics are compacted, and their tombstones and transaction markers expire within a second.
     case compaction
-    /// A topic retains only a few kilobytes.
+    /// A topic retains a few kilobytes, or nothing.
     case retention
     case deleteRecords
     case transactions

@@ -5,7 +5,6 @@ internal import SimulatedIO
 /// The producers and consumers of a randomized (swarm) simulation. They use one topic that retains all records. They
 /// also use a separate topic for each mechanism that removes records, such as compaction, retention and DeleteRecords.
 final class RecordWorkloads: SwarmPart {
-    private static let retentionBytes = 2_048
     static let withoutSyncs = ("flush.before.ack", "false")
 
     /// The topic that retains all records.
@@ -16,6 +15,7 @@ final class RecordWorkloads: SwarmPart {
     private let profiles: Workload?
     /// A topic with `retention.bytes`.
     private let metrics: Workload?
+    private let retentionBytes: Int
     /// A topic that receives DeleteRecords requests.
     private let inbox: Workload?
     /// A topic with `flush.before.ack=false`.
@@ -54,11 +54,13 @@ final class RecordWorkloads: SwarmPart {
             "profiles", for: .compaction,
             Self.compaction(policy: isTrimmed ? "compact,delete" : "compact"),
             allowsRetention: isTrimmed)
-        let limit = ("retention.bytes", "\(Self.retentionBytes)")
+        // With a limit of 0, retention also deletes the active segment.
+        retentionBytes = selection.has(.retention) && cluster.isChosen(oneIn: 3) ? 0 : 2_048
+        let limit = ("retention.bytes", "\(retentionBytes)")
         metrics = topic("metrics", for: .retention, segments + [limit], allowsRetention: true)
         inbox = topic("inbox", for: .deleteRecords, segments, allowsRetention: true)
         clicks = topic("clicks", for: .unsyncedTopics, segments + [Self.withoutSyncs])
-        cluster.checker.setRetentionBytes(Self.retentionBytes, of: "metrics")
+        cluster.checker.setRetentionBytes(retentionBytes, of: "metrics")
     }
 
     /// Returns the configuration of a topic that is compacted several times per second.
@@ -84,7 +86,9 @@ final class RecordWorkloads: SwarmPart {
             workload.startReading(in: selection.has(.followerFetching) ? rack : "")
             let kind: ProducerKind =
                 workload === messages ? .idempotent : cluster.pick([.idempotent, .atLeastOnce])
-            workload.start(1, every: .milliseconds(110), burstMax: 5, kind: kind)
+            // A slow producer lets a log without retained bytes stay empty for a while.
+            let isSlow = workload === metrics && retentionBytes == 0
+            workload.start(1, every: .milliseconds(isSlow ? 900 : 110), burstMax: 5, kind: kind)
         }
         if let profiles {
             tombstones = TombstoneProducer(on: cluster.makeClient(), topic: profiles.topic)
@@ -110,6 +114,13 @@ final class RecordWorkloads: SwarmPart {
             }
             deleteRecordsRepeatedly(of: workload, keeping: kept)
         }
+    }
+
+    func inject(_ fault: Fault) -> Bool {
+        guard fault == .leaderIsolation, cluster.plan.controllers.count >= 3 else { return false }
+        IsolatedLeaderCheck(of: messages, on: cluster).run(
+            checksReads: !selection.has(.followerFetching))
+        return true
     }
 
     func stop() {

@@ -114,6 +114,7 @@ final class SwarmScenario {
     /// Alternates randomly between injecting and healing faults for a fixed number of steps. Returns false if the run
     /// cannot continue.
     private func injectFaults() -> Bool {
+        for fault in selection.faults where fault.timing == .first { inject(fault) }
         var faults = selection.faults.filter { $0.timing == .random || $0.timing == .episode }
         var steps = Self.stepCount
         while steps > 0, isRunning {
