@@ -40,6 +40,19 @@ def enter_new_network_namespace():
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True, timeout=60)
 
 
+@functools.cache
+def shared_network_namespace():
+    """Creates a network namespace on the first call, and returns its descriptor."""
+    enter_new_network_namespace()
+    return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+
+
+def enter_shared_network_namespace():
+    """Moves the calling thread to the same network on every call."""
+    if ctypes.CDLL(None, use_errno=True).setns(shared_network_namespace(), CLONE_NEWNET) != 0:
+        raise OSError(ctypes.get_errno(), "A network namespace cannot be entered")
+
+
 @contextlib.contextmanager
 def reserved_port_range():
     """Yields the first port of a range that no other test process in this network namespace has reserved."""

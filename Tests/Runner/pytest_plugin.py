@@ -33,6 +33,9 @@ DURATIONS = ROOT / "Tests" / "Runner" / "durations.json"
 ESTIMATED_SECONDS_PER_TEST = 5
 WORKERS_PER_PROCESSOR = 4
 WORKERS_MAX = 12
+# PyArrow and PyIceberg connect from thread pools that outlive a module, and a thread stays in the network namespace in
+# which it has started. The modules of these folders therefore share one namespace in each worker.
+FOLDERS_WITH_THREAD_POOLS = ("Connect", "Connectors")
 
 
 def pytest_addoption(parser):
@@ -254,7 +257,9 @@ class Executor:
     @pytest.fixture(scope="module", autouse=True)
     def isolated_module(self, request):
         """Prevents a module from affecting the next module of the same process."""
-        if self.has_namespaces:
+        if self.has_namespaces and request.path.parent.name in FOLDERS_WITH_THREAD_POOLS:
+            isolation.enter_shared_network_namespace()
+        elif self.has_namespaces:
             isolation.enter_new_network_namespace()
         classes = {item.cls for item in request.session.items if item.path == request.path and item.cls}
         attributes = {each: set(vars(each)) for each in classes}

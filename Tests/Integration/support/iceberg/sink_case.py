@@ -3,7 +3,7 @@
 import itertools
 import json
 
-from confluent_kafka import Producer, TopicPartition
+from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from pyiceberg import types
 from pyiceberg.schema import Schema
@@ -176,7 +176,12 @@ class IcebergTestCase(SinkTestCase):
 
     def recreate_topic(self):
         self.admin.delete_topics([self.topic])[self.topic].result(TIMEOUT_SECONDS)
-        self.create_topic()
+        try:
+            self.create_topic()
+        except KafkaException as error:
+            # A client's metadata request can create the topic first.
+            if error.args[0].code() != KafkaError.TOPIC_ALREADY_EXISTS:
+                raise
         self.producer, self.ends = Producer(self.client), {}
 
     def delete_records_before(self, offset):
