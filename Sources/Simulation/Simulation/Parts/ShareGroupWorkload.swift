@@ -5,6 +5,21 @@ internal import SimulatedIO
 /// The share group of a swarm run. Members accept, release and reject records, and they join, leave and crash. After
 /// the faults, every record must be acknowledged or archived.
 final class ShareGroupWorkload: SwarmPart {
+    static let lock = Duration.seconds(3)
+    static let deliveriesMax: Int16 = 6
+    static let group: Identifier = "sharers"
+    /// The broker settings that let locks and sessions expire, and the state topic shrink, within a run.
+    static let brokerSettings = [
+        "share.coordinator.state.topic.num.partitions=3",
+        "share.coordinator.snapshot.update.records.per.snapshot=10",
+        "share.coordinator.state.topic.prune.interval.ms=1000",
+        "group.share.min.record.lock.duration.ms=1000",
+        "group.share.record.lock.duration.ms=\(lock.inMilliseconds)",
+        "group.share.delivery.count.limit=\(deliveriesMax)",
+        "group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=500",
+        "group.share.min.session.timeout.ms=5000", "group.share.session.timeout.ms=5000",
+        "group.share.initialize.retry.interval.ms=1000",
+    ]
     private static let memberMax = 3
 
     private let cluster: SimulatedCluster
@@ -18,18 +33,18 @@ final class ShareGroupWorkload: SwarmPart {
         self.cluster = cluster
         workload = Workload(on: cluster, topic: "jobs", partitionCount: 2)
         history = ShareGroupHistory(
-            lockDuration: ShareGroupScenario.lock, deliveriesMax: ShareGroupScenario.deliveriesMax
+            lockDuration: Self.lock, deliveriesMax: Self.deliveriesMax
         ) { [checker = cluster.checker] in checker.report($0, $1) }
         cluster.checker.observeShareTraffic(for: history)
         probe = ShareStartOffsetProbe(
-            on: cluster.makeClient(), group: ShareGroupScenario.group, workload, history: history)
+            on: cluster.makeClient(), group: Self.group, workload, history: history)
     }
 
     var workloads: [Workload] { [workload] }
 
     func start() {
         workload.admin.configure(
-            ShareGroupScenario.group, "share.auto.offset.reset", "earliest", isGroup: true)
+            Self.group, "share.auto.offset.reset", "earliest", isGroup: true)
         cluster.waitUntil("the share group is configured") { workload.admin.isIdle }
         // Give every broker time to apply the group's configuration.
         cluster.time.advance(.milliseconds(300))
@@ -40,8 +55,8 @@ final class ShareGroupWorkload: SwarmPart {
 
     private func join() {
         let member = SimulatedShareConsumer(
-            on: cluster.makeClient(), number: memberCount, group: ShareGroupScenario.group,
-            topic: workload.topic, lockDuration: ShareGroupScenario.lock, timeline: cluster.timeline
+            on: cluster.makeClient(), number: memberCount, group: Self.group,
+            topic: workload.topic, lockDuration: Self.lock, timeline: cluster.timeline
         )
         memberCount += 1
         members.append(member)

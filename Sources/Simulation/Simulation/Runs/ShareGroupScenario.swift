@@ -21,22 +21,7 @@ public final class ShareGroupScenario {
     static let faultTime = Duration.seconds(15)
     static let convergenceTimeout = Duration.seconds(60)
     static let memberMax = 4
-    static let lock = Duration.seconds(3)
-    static let deliveriesMax: Int16 = 6
-    static let group: Identifier = "sharers"
     static let deadLetterTopic: Identifier = "dlq.orders"
-    /// The broker settings that let locks and sessions expire, and the state topic shrink, within a run.
-    static let brokerSettings = [
-        "share.coordinator.state.topic.num.partitions=3",
-        "share.coordinator.snapshot.update.records.per.snapshot=10",
-        "share.coordinator.state.topic.prune.interval.ms=1000",
-        "group.share.min.record.lock.duration.ms=1000",
-        "group.share.record.lock.duration.ms=\(lock.inMilliseconds)",
-        "group.share.delivery.count.limit=\(deliveriesMax)",
-        "group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=500",
-        "group.share.min.session.timeout.ms=5000", "group.share.session.timeout.ms=5000",
-        "group.share.initialize.retry.interval.ms=1000",
-    ]
 
     public let cluster: SimulatedCluster
     public let history: ShareGroupHistory
@@ -67,7 +52,7 @@ public final class ShareGroupScenario {
             "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
             "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
         ]
-        plan.settings += Self.brokerSettings
+        plan.settings += ShareGroupWorkload.brokerSettings
         plan.variesThreadCounts = true
         let cluster = SimulatedCluster(seed: seed, plan)
         self.cluster = cluster
@@ -76,7 +61,8 @@ public final class ShareGroupScenario {
             checker.report($0, $1)
         }
         let history = ShareGroupHistory(
-            lockDuration: Self.lock, deliveriesMax: Self.deliveriesMax, report: report)
+            lockDuration: ShareGroupWorkload.lock, deliveriesMax: ShareGroupWorkload.deliveriesMax,
+            report: report)
         self.history = history
         let isCommitted = victim == nil && cluster.randomInt(0...1) == 0
         transactions = isCommitted ? TransactionHistory(report: report) : nil
@@ -85,7 +71,7 @@ public final class ShareGroupScenario {
         self.workload = workload
         admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
         probe = ShareStartOffsetProbe(
-            on: cluster.makeClient(), group: Self.group, workload, history: history)
+            on: cluster.makeClient(), group: ShareGroupWorkload.group, workload, history: history)
     }
 
     deinit { cluster.end() }
@@ -115,9 +101,11 @@ public final class ShareGroupScenario {
     }
 
     private func begin() {
-        admin.configure(Self.group, "share.auto.offset.reset", "earliest", isGroup: true)
+        admin.configure(
+            ShareGroupWorkload.group, "share.auto.offset.reset", "earliest", isGroup: true)
         if transactions != nil {
-            admin.configure(Self.group, "share.isolation.level", "read_committed", isGroup: true)
+            admin.configure(
+                ShareGroupWorkload.group, "share.isolation.level", "read_committed", isGroup: true)
         }
         if hasDeadLetterTopic {
             admin.upgrade("share.version", to: 2)
@@ -125,10 +113,12 @@ public final class ShareGroupScenario {
                 Self.deadLetterTopic, partitionCount: workload.partitionCount,
                 settings: [("errors.deadletterqueue.group.enable", "true")])
             admin.configure(
-                Self.group, "errors.deadletterqueue.topic.name", Self.deadLetterTopic.text,
+                ShareGroupWorkload.group, "errors.deadletterqueue.topic.name",
+                Self.deadLetterTopic.text,
                 isGroup: true)
             admin.configure(
-                Self.group, "errors.deadletterqueue.copy.record.enable", "true", isGroup: true)
+                ShareGroupWorkload.group, "errors.deadletterqueue.copy.record.enable", "true",
+                isGroup: true)
         }
         _ = cluster.time.advance(atMost: .seconds(5)) { admin.isIdle }
         // Give every broker time to apply the group's configuration.
@@ -148,8 +138,9 @@ public final class ShareGroupScenario {
 
     private func join() {
         let member = SimulatedShareConsumer(
-            on: cluster.makeClient(), number: memberCount, group: Self.group,
-            topic: workload.topic, lockDuration: Self.lock, timeline: cluster.timeline)
+            on: cluster.makeClient(), number: memberCount, group: ShareGroupWorkload.group,
+            topic: workload.topic, lockDuration: ShareGroupWorkload.lock, timeline: cluster.timeline
+        )
         member.onRecord = { [weak self] text, topicPartition, offset in
             guard let self, let transactions,
                 seen.insert("\(topicPartition)@\(offset.rawValue)").inserted

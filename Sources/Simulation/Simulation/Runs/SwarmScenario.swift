@@ -279,6 +279,6 @@ extension ClusterSpec {
             settings += ConsumerGroupWorkload.brokerSettings(
                 offloadsAssignments: random.nextInt(2) == 0)
         }
-        if selection.has(.shareGroups) { settings += ShareGroupScenario.brokerSettings }
+        if selection.has(.shareGroups) { settings += ShareGroupWorkload.brokerSettings }
     }
 }
