@@ -200,6 +200,9 @@ extension SegmentSpans {
         guard let span = span(at: point.position), span.permits(batch, at: point) else {
             return false
         }
+        // After a corrupt range, `point` comes from the batch's own header, which only the span's end can confirm.
+        let isLast = point.position + batch.sizeInBytes == span.end.position
+        if isLast, span.epoch != nil, batch.nextOffset != span.end.offset { return false }
         if point.position > span.start.position { return true }
         return try !span.hasWrongDigest(in: file)
     }

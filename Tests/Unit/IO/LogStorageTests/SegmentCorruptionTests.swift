@@ -165,6 +165,15 @@ struct SegmentCorruptionTests {
         }
     }
 
+    @Test func `a lowered base offset in the last batch is found after a corrupt batch`() throws {
+        let test = try written()
+        let batchSize = try #require(test.system.contents(path("log"))).count / 5
+        try flip(0, of: 4 * batchSize - 1, "log", test)
+        // The base offset changes from 8 to 7.
+        for bit in 0..<4 { try flip(bit, of: 4 * batchSize + 7, "log", test) }
+        #expect(try scrub(test) == [6..<10])
+    }
+
     @Test func `the damaged ranges cover wrong base offsets in any two batches`() throws {
         let batchSize = try #require(try written().system.contents(path("log"))).count / 5
         for first in 0..<4 {
