@@ -123,6 +123,8 @@ extension PartitionLog {
         try endCleaning()
         try completePendingRenames()
         let wasOnDisk = isOnDisk
+        // If the directory cannot be created, the log must not report the new offset, which no restart would restore.
+        if offset > .zero { try ensureFilesExist() }
         // Remove the old segments, newest first. Only then write the new start offset to the log's manifest file. With
         // this order, a crash leaves either the oldest part of the old log, or the new empty log.
         if segments.contains(where: \.isOnDisk) {
@@ -153,10 +155,9 @@ extension PartitionLog {
         flushState.epochsChanged += 1
         try removeSnapshots()
         producers?.truncateFully(at: offset)
-        if wasOnDisk { try local.storeWithdrawal(by: .now) }
+        if isOnDisk { try local.storeWithdrawal(by: wasOnDisk ? .now : .nextFlush) }
         // Create the empty segment's file, because Apache Kafka derives the log start offset from that file's name.
-        if wasOnDisk || offset > .zero { try createFiles() }
-        if !isDirectoryDurable { (durableOffset, recoveryPoint) = (.zero, .zero) }
+        if isOnDisk { try createFiles() }
         guard isOnDisk, isDirectoryDurable else { return }
         _ = try writeEpochs(isDurable: true)
         try syncDirectory()

@@ -26,6 +26,16 @@ extension PartitionLogRecoveryTests {
         #expect(!test.log.health.isIncomplete)
     }
 
+    @Test func `a new log keeps its offsets if a full disk fails its full truncation`() throws {
+        let test = try TestLog()
+        test.system.failsRenamesWithNoSpace = true
+        #expect(throws: LogError.self) { try test.log.truncateFully(andStartAt: 20, now: 0) }
+        #expect(test.log.logEndOffset == .zero && test.log.durableOffset == .zero)
+        test.system.failsRenamesWithNoSpace = false
+        try test.log.truncateFully(andStartAt: 20, now: 0)
+        #expect(test.log.logEndOffset == 20)
+    }
+
     @Test func `a full truncation to a lower offset is not reported as data loss`() throws {
         var test = try makeTest()
         try test.log.truncateFully(andStartAt: 20, now: 0)
