@@ -71,12 +71,12 @@ final class SegmentDiscovery {
         // A new leader searches the bucket for segments that are missing from the remote log metadata. If the object
         // store is unavailable, the leader normally skips the search, so that producers are not blocked.
         //
-        // The leader must not skip the search if its log may have lost records, for example if a known remote segment
-        // ends after the local log. In that case, the bucket may also hold unknown segments with even higher offsets. A
-        // leader that skipped the search would reuse these offsets for new records.
+        // The leader must not skip the search if its log is empty, or if a known remote segment ends after the local
+        // log. In that case, the bucket may also hold unknown segments with even higher offsets. A leader that skipped
+        // the search would reuse these offsets for new records.
         let isBehindIndex =
             list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
-        let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
+        let hasHistory = logEnd > .zero && !isBehindIndex
         if hasHistory {
             timer = context.loop.scheduleTimer(at: context.loop.now + Self.listingTimeout) {
                 [self] in
