@@ -123,17 +123,18 @@ public struct RemoteLog: Sendable {
 
     /// The first local offset that is not uploaded. A replica may delete its local segments below this offset.
     ///
-    /// A remote segment counts only if all its records match the log, because a new follower must be able to start
-    /// replicating at the end of that segment. A withdrawn segment does not count if its deletion could lose records.
+    /// The offset is the end of a segment whose records all match the log, because a new follower must be able to start
+    /// replicating there. An earlier segment may match only in part, if an unclean election has discarded its other
+    /// records. A withdrawn segment does not count if its deletion could lose records.
     public var uploadedEnd: Offset {
-        var end = localOffsets.lowerBound
+        var (end, coveredEnd) = (localOffsets.lowerBound, localOffsets.lowerBound)
         for segment in list.segments(reaching: end) {
-            guard segment.startOffset <= end else { break }
-            guard list.countsAsUploaded(segment) else { continue }
-            let next = segment.offsets.upperBound
-            if segment.state == .copyFinished, next > end, matchingEnd(of: segment) == next {
-                end = next
-            }
+            guard segment.startOffset <= coveredEnd else { break }
+            guard list.countsAsUploaded(segment), segment.state == .copyFinished,
+                let next = matchingEnd(of: segment)
+            else { continue }
+            coveredEnd = max(coveredEnd, next)
+            if next == segment.offsets.upperBound { end = max(end, next) }
         }
         return end
     }

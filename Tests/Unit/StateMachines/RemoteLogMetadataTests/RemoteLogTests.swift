@@ -93,6 +93,17 @@ struct RemoteLogTests {
         #expect(log.part(at: Offset(25)) == nil)
     }
 
+    /// The leader has no local records below 15, so it never uploads the offsets from 10 to 14 again.
+    @Test
+    mutating func `a partly discarded segment counts as uploaded if a later segment continues it`()
+    {
+        bucket.add(0..<10)
+        bucket.add(10..<20)
+        bucket.add(15..<25, epochs: [2: 15])
+        bucket.add(26..<30, epochs: [2: 26])
+        #expect(bucket.log(local: 0..<40, epochs: [0: 0, 2: 15]).uploadedEnd == Offset(25))
+    }
+
     @Test func `a segment with an open transaction is not uploaded`() {
         let (log, segment) = (bucket.log(local: 0..<20), LocalSegment(range(0..<10), size: 1))
         #expect(log.copyOffsets(of: segment, lastStableOffset: Offset(9)) == nil)
