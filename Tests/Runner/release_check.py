@@ -20,9 +20,10 @@ from scheduler import duration, say
 
 DIRECTORY = ".build/release-check"
 BINARY = ".build/release/martlet"
-# Each release gets a new range of seeds. The range does not change during a release, so that the check repeats a failed
-# seed after its fix.
-FIRST_SEED = 8_000_001
+# Each release gets new ranges of seeds for the simulator and for the differential test. The ranges do not change during
+# a release, so that the check repeats a failed seed after its fix.
+FIRST_SEED = 9_000_001
+FIRST_HISTORY = 8_000_001
 SEEDS_PER_PART = 500
 SEED_PARTS = 6
 PROGRESS_SECONDS = 60
@@ -65,7 +66,7 @@ def all_parts(products):
         f"SEEDS={FIRST_SEED + index * SEEDS_PER_PART}-{FIRST_SEED + (index + 1) * SEEDS_PER_PART - 1}"
         for index in range(SEED_PARTS)
     ]
-    differential = ["make", "differential", f"SEEDS={FIRST_SEED}-{FIRST_SEED + 999}", f"BINARY={BINARY}"]
+    differential = ["make", "differential", f"SEEDS={FIRST_HISTORY}-{FIRST_HISTORY + 999}", f"BINARY={BINARY}"]
     return [
         Part("build", ["make", "deps", "build"]),
         # The part `unit` includes the architecture tests, for which `make lint` would relink the test executable.
