@@ -11,7 +11,7 @@ import struct
 import time
 import unittest
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from support.clients.raw_client import batch, decode, frame, produce_fields, read_frame, record
 from support.cluster import Cluster, many_descriptors, run
@@ -66,10 +66,21 @@ def produce_error(connection):
     return decode("Produce", 7, read_frame(connection))["Responses"][0]["PartitionResponses"][0]["ErrorCode"]
 
 
+def load_metadata(producer):
+    """Loads the metadata of topic t. Returns false after a closed connection, which `list_topics` does not retry."""
+    try:
+        return bool(producer.list_topics("t", 60))
+    except KafkaException as error:
+        if error.args[0].code() != KafkaError._TRANSPORT:
+            raise
+        return False
+
+
 def write(bootstrap, count, size):
     """Writes `count` records with a producer that has default settings, and exits with 0 if all are acknowledged."""
     producer, errors, value = Producer({"bootstrap.servers": bootstrap, "log_level": 0}), [], os.urandom(size)
-    producer.list_topics("t", 60)
+    # A node disconnects clients while its response memory is exhausted, and after the failover of a paused leader.
+    eventually(lambda: load_metadata(producer), "the metadata of the topic")
     for number in range(count):
         producer.produce("t", value, partition=number % 3, on_delivery=lambda error, _: error and errors.append(error))
     os._exit(1 if producer.flush(240) or errors else 0)
