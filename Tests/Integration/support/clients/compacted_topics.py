@@ -8,6 +8,7 @@ partition 0 up to the record with the key `end`, and prints "START OFFSET KEY VA
 import collections
 import itertools
 import subprocess
+import time
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
@@ -104,6 +105,7 @@ class CompactedTopics:
         self.written = {topic: [] for topic in TOPICS}
         self.codecs = {topic: itertools.cycle(codecs) for topic, codecs in CODECS.items()}
         self.ports = {}
+        self.timestamp = 0
 
     def write(self):
         """Writes each epoch after a rolling restart, which uses SIGTERM and SIGKILL in turn, and awaits compaction."""
@@ -156,11 +158,14 @@ class CompactedTopics:
             committing, aborting = aborting, committing
 
     def send(self, producer, topics, keys, is_aborted=False):
+        # A batch starts a new segment only if its timestamp is more than `segment.ms` after the segment's first batch.
+        self.timestamp = max(int(time.time() * 1000), self.timestamp + COMPACTED["segment_ms"] + 1)
         deliveries = []
+        options = {"timestamp": self.timestamp, "on_delivery": lambda *result: deliveries.append(result)}
         for topic, key in itertools.product(topics, keys.split()):
             # librdkafka compresses a batch only if the batch becomes smaller.
             value = None if key.startswith("-") else f"{len(self.written[topic])}-{'x' * 100}"
-            producer.produce(topic, value, key.lstrip("-"), 0, on_delivery=lambda *result: deliveries.append(result))
+            producer.produce(topic, value, key.lstrip("-"), 0, **options)
         assert producer.flush(TIMEOUT) == 0, "the records were not acknowledged in time"
         for error, message in deliveries:
             assert error is None, error
