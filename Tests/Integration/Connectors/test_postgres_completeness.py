@@ -71,6 +71,21 @@ class History(CaptureTestCase):
         self.assert_no_duplicates()
         self.assertNotIn("warnings", self.status())
 
+    def test_the_task_waits_for_the_promotion_of_a_standby_without_failing(self):
+        self.prepare("waiting", rows=2)
+        self.start_streaming()
+        log_start = len(self.worker.log())
+        self.postgres.halt(signal.SIGINT)
+        self.create_standby_signal()
+        self.postgres.start()
+        # A standby supports logical decoding from PostgreSQL 16 on.
+        if int(self.sql("SHOW server_version_num")[0][0]) < 160_000:
+            self.wait_for_status("RUNNING", "The server is a standby")
+        self.sql("SELECT pg_promote()")
+        self.sql("INSERT INTO items VALUES (3)")
+        self.assert_converges()
+        self.assertNotIn("taskFailed", self.worker.log()[log_start:])
+
     def test_a_restart_soon_after_the_promotion_of_the_connected_standby_repeats_no_snapshot(self):
         # The long interval keeps the periodic check of the timeline from running before the connector stops.
         self.prepare("promoted", rows=2, snapshot_mode="when_needed", status_update_interval_ms=600_000)

@@ -8,6 +8,8 @@ internal import SQLClient
 final class CaptureSession {
     /// The SQLSTATE with which pgoutput reports a missing publication.
     static let undefinedObjectState = "42704"
+    /// The SQLSTATE with which a standby rejects logical decoding before PostgreSQL 16.
+    private static let featureNotSupportedState = "0A000"
 
     let catalog: PostgresCatalog
     let snapshots: SnapshotCoordinator<PostgresSnapshots>
@@ -54,6 +56,23 @@ final class CaptureSession {
         let replication = try setup.connectForReplication(cancellation: cancellation)
         try setup.preparePublication()
         isStandby = try catalog.isStandby()
+        do {
+            try startStreaming(with: setup, on: replication, position: &position)
+        } catch let error as SQLError
+            where isStandby && error.sqlState == Self.featureNotSupportedState
+        {
+            // During a failover, the new primary accepts connections before its promotion.
+            throw ConnectError(
+                .retriable, "The server is a standby, and rejects the stream: \(error)",
+                remedy: "Promote the server, or set database.hostname to the primary.")
+        }
+    }
+
+    /// Prepares the slot, begins the snapshot that a new slot exports, and starts the replication stream.
+    private func startStreaming(
+        with setup: ReplicationSetup, on replication: PostgresConnection,
+        position: inout CapturePosition
+    ) throws {
         let start = try setup.prepareSlot(on: replication, position: &position)
         let commit = position.commit ?? .zero
         replay = start.replay
