@@ -152,9 +152,13 @@ class Faults(ChildProcessTest):
         self.assertEqual(producer.flush(90), 0)
         child = self.running_child()
 
+        def try_to_read(target):
+            # Two of these responses exceed the limit of unread responses, so the server can drop the older one.
+            with contextlib.suppress(http.client.IncompleteRead):
+                return (status := ConsoleClient(self.console.port).send("GET", target)[0]) != 429 and status
+
         def read(target):
-            console = ConsoleClient(self.console.port)
-            return eventually(lambda: (status := console.send("GET", target)[0]) != 429 and status, "a free slot")
+            return eventually(lambda: try_to_read(target), "a free slot and a complete response")
 
         routes = "records?limit=500", "records?from=earliest&filter=value.0%3D1", "records/export?from=earliest"
         targets = [f"/api/{route}&topic={topic}" for topic in values for route in routes for _ in range(3)]
