@@ -65,7 +65,10 @@ class StandaloneWorker:
 
     def terminate(self):
         self.process.terminate()
-        return self.process.wait(120)
+        try:
+            return self.process.wait(120)
+        except subprocess.TimeoutExpired:
+            raise AssertionError(f"The worker did not stop. Its log ends with:\n{self.log()[-8000:]}") from None
 
     def request(self, method, path, body=None):
         """Returns the status and the parsed body of the response."""
