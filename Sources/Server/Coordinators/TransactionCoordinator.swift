@@ -230,8 +230,14 @@ package final class TransactionCoordinator: Coordinator {
     /// If this broker's lease has expired, another coordinator may have taken over, and the response could describe an
     /// old transaction. The method then rewrites the transaction's state to the log before it responds, because a
     /// replaced coordinator cannot commit that write. Transactions thus keep working without a controller.
+    ///
+    /// CONCURRENT_TRANSACTIONS only asks for a retry, so it needs no lease while the partition can commit. A wait would
+    /// also delay the other verifications in a partition leader's request.
     private func respondFromMemory(_ ticket: RequestTicket, _ reply: TransactionReply) {
-        guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
+        let asksForRetry =
+            reply == .error(.concurrentTransactions)
+            && !coordinatorManager.replicaManager.cannotCommit(to: key)
+        if hasValidLease || asksForRetry { return runtime.completeWhenCommitted(ticket, reply) }
         if let id = runtime.requestKey(of: ticket),
             let write = stateMachine.confirmOwnership(id, ticket, reply)
         {
