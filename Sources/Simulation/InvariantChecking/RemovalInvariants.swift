@@ -9,6 +9,8 @@ package struct ObservedRemoval {
     let offsets: Range<Offset>
     let reason: RemovalReason
     let decision: RemovalPolicy.Decision
+    /// True if the node had an offline log directory, which may contain a newer log of the partition.
+    package var mayHaveNewerLog = false
 
     package init(
         of offsets: Range<Offset>, in key: PartitionKey, _ reason: RemovalReason,
@@ -39,7 +41,10 @@ package struct ObservedRemoval {
         case .diverged:
             return decision == .setAside
                 ? nil : problem(ifLogEndsAt: offsets.lowerBound, on: node, track)
-        case .moved(let end): return problem(ifLogEndsAt: end, on: node, track)
+        case .moved(let end):
+            // The copy of a stale log lacks the committed records that the stale log lacks.
+            return mayHaveNewerLog && end >= offsets.upperBound
+                ? nil : problem(ifLogEndsAt: end, on: node, track)
         case .rebuilt(_, let end):
             return problemUnlessSetAside ?? problem(ifLogEndsAt: end, on: node, track)
         case .mirrorCut, .stray: return problemUnlessSetAside

@@ -340,7 +340,8 @@ public final class SimulatedNode: @unchecked Sendable {
                 }
             }
             defer {
-                for removal in exchange(&removals, with: []) {
+                for var removal in exchange(&removals, with: []) {
+                    removal.mayHaveNewerLog = shardStatus.hasOfflineDirectory
                     checker.observe(removal, on: incarnation.node)
                 }
             }
