@@ -5,12 +5,13 @@ Each entry cites its row in docs/differences-from-kafka.md. The predicate of an 
 
 import enum
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from support.clients import schemas
 from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, repeats_partition
 
 ABSENT, CLOSED, NO_RESPONSE = "<absent>", "connection closed", "no response"
+WAIT_EXPIRED = "The wait for the response expired."
 UNKNOWN_SERVER_ERROR, CORRUPT_MESSAGE, TOPIC_AUTHORIZATION_FAILED, INVALID_PRINCIPAL_TYPE = -1, 2, 29, 67
 OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID, INVALID_REQUIRED_ACKS = 45, 87, 111, 21
 UNKNOWN_MEMBER_ID, INVALID_TXN_STATE, THROTTLING_QUOTA_EXCEEDED, PRODUCER_FENCED = 25, 48, 89, 90
@@ -69,6 +70,14 @@ def earlier_responses(difference, predicate):
     return [each for each in responses if isinstance(each, dict)]
 
 
+def start_after_deletions(difference, topic, partition):
+    """Returns the highest log start offset that Kafka has returned for the partition in DeleteRecords, or -1."""
+    deletions = earlier_responses(difference, lambda step: step.api == "DeleteRecords")
+    topics = ((each["Topics"] or {}).get(topic, {}) for each in deletions)
+    results = ((each.get("Partitions") or {}).get(partition, {}) for each in topics)
+    return max((each.get("LowWatermark", -1) for each in results), default=-1)
+
+
 def is_addition(difference):
     if difference.api == "ApiVersions":
         return difference.kafka == ABSENT or (
@@ -121,7 +130,18 @@ def has_unknown_magic(difference):
 
 def is_unanswered(difference):
     is_random = isinstance(difference.step, Request) and difference.step.actor == RANDOM_ACTOR
-    return is_random and (difference.kafka, difference.martlet) == ("The wait for the response expired.", None)
+    return is_random and (difference.kafka, difference.martlet) == (WAIT_EXPIRED, None)
+
+
+def throws_at_malformed_member_data(difference):
+    """Returns true if Kafka fails a join after a classic member has sent a malformed subscription or assignment."""
+    requests = (step for step in difference.history.steps[: difference.index + 1] if isinstance(step, Request))
+    fields = (field for step in requests for field in schemas.walk(step.fields))
+    if not any(name in ("Metadata", "Assignment") and value == b"opaque" for name, value in fields):
+        return False
+    if difference.api == "JoinGroup":
+        return (difference.kafka, difference.martlet) == (WAIT_EXPIRED, None)
+    return difference.api == "ConsumerGroupHeartbeat" and difference.is_error(UNKNOWN_SERVER_ERROR)
 
 
 def has_repeated_element(difference):
@@ -248,12 +268,14 @@ def finds_deleted_record(difference):
 
 
 def keeps_producer_after_restart(difference):
-    """Returns true if only Martlet lists a producer, and a fault has followed a DeleteRecords request."""
+    """Returns true if only Martlet lists a producer, and a fault has followed a deletion of the partition's records."""
+    if (difference.api, difference.field, difference.kafka) != ("DescribeProducers", "ActiveProducers", ABSENT):
+        return False
+    _, _, topic, _, partition, *_ = difference.path
     steps = difference.history.steps[: difference.index]
-    deletions = (n for n, step in enumerate(steps) if isinstance(step, Request) and step.api == "DeleteRecords")
-    has_restarted = any(isinstance(step, Fault) for step in steps[next(deletions, len(steps)) :])
-    is_listed = (difference.api, difference.field, difference.kafka) == ("DescribeProducers", "ActiveProducers", ABSENT)
-    return is_listed and has_restarted
+    faults = [index for index, step in enumerate(steps) if isinstance(step, Fault)]
+    before_last_fault = replace(difference, earlier=difference.earlier[: max(faults, default=0)])
+    return start_after_deletions(before_last_fault, topic, partition) > 0
 
 
 def is_stable_offset_below_log_start(difference):
@@ -271,10 +293,7 @@ def lists_stable_offset_below_log_start(difference):
     ):
         return False
     _, _, topic, _, partition, _ = difference.path
-    deletions = earlier_responses(difference, lambda step: step.api == "DeleteRecords")
-    topics = ((each["Topics"] or {}).get(topic, {}) for each in deletions)
-    results = ((each.get("Partitions") or {}).get(partition, {}) for each in topics)
-    start = max((each.get("LowWatermark", -1) for each in results), default=-1)
+    start = start_after_deletions(difference, topic, partition)
     return (
         LATEST_TIMESTAMP in values_of(difference, "Timestamp") and 0 <= difference.kafka < start == difference.martlet
     )
@@ -463,6 +482,7 @@ PERMITTED = (
     ),
     Entry(UNHANDLED_EXCEPTION, lambda d: throws_in_kafka(d) and d.api in THROWING_WITHOUT_EFFECT, Scope.STEP),
     Entry(UNHANDLED_EXCEPTION, throws_in_kafka, Scope.HISTORY),
+    Entry(UNHANDLED_EXCEPTION, throws_at_malformed_member_data, Scope.HISTORY),
     Entry(UNHANDLED_EXCEPTION, lambda d: has_unknown_magic(d) or is_unanswered(d), Scope.HISTORY),
     Entry(
         REPEATED_WRITE,
