@@ -140,7 +140,8 @@ def throws_at_malformed_member_data(difference):
     if not any(name in ("Metadata", "Assignment") and value == b"opaque" for name, value in fields):
         return False
     if difference.api == "JoinGroup":
-        return (difference.kafka, difference.martlet) == (WAIT_EXPIRED, None)
+        is_still_held = len(difference.path) == 1 and difference.kafka == ABSENT
+        return is_still_held or (difference.kafka, difference.martlet) == (WAIT_EXPIRED, None)
     return difference.api == "ConsumerGroupHeartbeat" and difference.is_error(UNKNOWN_SERVER_ERROR)
 
 
