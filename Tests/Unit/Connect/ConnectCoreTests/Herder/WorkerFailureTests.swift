@@ -97,12 +97,22 @@ struct WorkerFailureTests {
             while cluster.workers.count < 2 { cluster.addWorker() }
         }
         removeFaults(cluster)
+        // As in Kafka, a coordinator that has loaded the group knows only the selected protocol. It rejects a worker
+        // with an older protocol until the next rebalance, which a new worker causes.
+        if !converges(cluster, within: .seconds(30)), cluster.workers.contains(where: isRejected) {
+            cluster.addWorker()
+        }
         let commits = cluster.commitCount
         #expect(
             advance(cluster, atMost: .seconds(120)) {
                 cluster.hasConverged && cluster.commitCount > commits
             })
         #expect(cluster.violations == [])
+    }
+
+    private func isRejected(_ worker: SimulatedWorker) -> Bool {
+        guard let membership = worker.herder.membership else { return false }
+        return membership.generation == -1 && membership.groupProtocol != .sessioned
     }
 
     private func injectFault(_ cluster: SimulatedConnectCluster, round: Int) {
