@@ -159,11 +159,9 @@ package final class StartupLogLoader: Sendable {
         // may have copied a running broker's files into this directory after the shutdown. The marker guarantees
         // nothing about the state of such files.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
-        do throws(FileError) {
+        try onDisk { () throws(FileError) in
             try file.replace(
                 with: StoredRegistration(mark.brokerEpoch), directories.map(\.handle))
-        } catch {
-            throw .file(error)
         }
     }
 

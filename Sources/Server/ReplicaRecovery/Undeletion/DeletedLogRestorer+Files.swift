@@ -111,10 +111,8 @@ extension DeletedLogRestorer {
     }
 
     private func rename(_ source: String, to target: String) throws(LogError) {
-        do throws(FileError) {
+        try onDisk { () throws(FileError) in
             try context.node.world.fileSystem.rename(source, to: target)
-        } catch {
-            throw .file(error)
         }
     }
 

@@ -67,11 +67,7 @@ extension Partition {
     private static func rename(
         _ path: String, to target: String, syncs: Bool, on fileSystem: any FileSystem
     ) throws(LogError) {
-        do throws(FileError) {
-            try fileSystem.rename(path, to: target)
-        } catch {
-            throw .file(error)
-        }
+        try onDisk { () throws(FileError) in try fileSystem.rename(path, to: target) }
         do throws(FileError) {
             if syncs { try fileSystem.syncDirectory(PathName.parent(of: target)) }
         } catch {
