@@ -1,5 +1,6 @@
 """Deleted topics: their retention, their undeletion after faults, and the protection against deletion."""
 
+import errno
 import glob
 import json
 import os
@@ -476,6 +477,17 @@ class LowDisk(UndeleteTestCase):
         self.delete("older")
         self.assertEqual(producer.flush(LIMIT), 0)
         self.assertEqual(len(self.read("other")), 1)
+
+    def test_deleting_a_topic_frees_a_disk_that_has_no_space_for_the_new_name_of_the_log(self):
+        ballast = self.disk.ballast
+        self.disk.fill()
+        # Hard links fill the directory's blocks, and need no other space.
+        with self.assertRaises(OSError) as failure:
+            for number in range(60_000):
+                os.link(ballast, f"{ballast}{number}")
+        self.assertEqual(failure.exception.errno, errno.ENOSPC)
+        self.delete("older")
+        self.until("the free space", lambda: shutil.disk_usage(self.disk.directory).free > 8 * MIB)
 
     def test_the_oldest_deleted_topic_is_released_when_the_disk_runs_low(self):
         self.delete("older")

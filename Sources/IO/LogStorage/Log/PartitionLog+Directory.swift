@@ -63,12 +63,19 @@ extension PartitionLog {
         try renameAndClose(LogDirectoryName.stray(partition, uniqueID), then: closeKeepingTail)
     }
 
+    /// The log stays open if the disk has no space for the longer name, so that the caller can free space and retry.
     private func renameAndClose(_ name: String, then close: () -> Void) throws(LogError) -> String?
     {
         guard isOnDisk else { return nil }
         try stopBackgroundWork()
-        defer { close() }
-        return try Self.rename(directory, to: name, on: fileSystem)
+        do throws(LogError) {
+            let path = try Self.rename(directory, to: name, on: fileSystem)
+            close()
+            return path
+        } catch {
+            if !error.isNoSpace { close() }
+            throw error
+        }
     }
 
     /// Renames the directory of a log that cannot be opened, within the same parent. Returns the new path.

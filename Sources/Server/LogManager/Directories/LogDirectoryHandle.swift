@@ -137,9 +137,9 @@ package final class LogDirectoryHandle: Sendable {
         isLowOnSpace ? nil : storedReserve.withLock { $0?.tails }
     }
 
-    /// Runs a write that the node needs in order to start. If the disk is full, the write uses the disk space that the
-    /// node has reserved (`DiskReserve`).
-    func withReserve(_ write: () throws(LogError) -> Void) throws(LogError) {
+    /// Runs a write that the node needs in order to start or to remove a log. If the disk is full, the write uses the
+    /// `DiskReserve`.
+    package func withReserve(_ write: () throws(LogError) -> Void) throws(LogError) {
         guard let reserve else { return try write() }
         try reserve.withFallback(write)
     }

@@ -425,9 +425,10 @@ package final class ReplicaLifecycleManager {
         _ renaming: (UUID) throws(LogError) -> String?
     ) -> String? {
         do throws(LogError) {
-            let path = try renaming(UUID.random { context.node.world.entropy.next() })
-            guard path != nil else { return nil }
-            replicaManager.scheduleSync(of: directory)
+            let id = UUID.random { context.node.world.entropy.next() }
+            var path: String?
+            try directory.withReserve { () throws(LogError) in path = try renaming(id) }
+            if path != nil { replicaManager.scheduleSync(of: directory) }
             return path
         } catch {
             context.node.log.error("replicaRenameFailed", ["partition": name, "cause": error])

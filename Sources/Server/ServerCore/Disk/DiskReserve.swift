@@ -190,8 +190,8 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Runs an essential write: a write of the metadata log, or the replay of the journal. Each time the write fails
-    /// because the disk is full, this method releases a part of the reserved space and retries.
+    /// Runs an essential write: a write of the metadata log, the replay of the journal, or the rename of a removed log.
+    /// Each time the write fails because the disk is full, this method releases a part of the reserve and retries.
     public func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError)
         -> Result
     {
@@ -199,16 +199,10 @@ public final class DiskReserve: Sendable {
             do throws(LogError) {
                 return try write()
             } catch {
-                guard error.isNoSpace, try releaseForRetry() else { throw error }
+                guard error.isNoSpace,
+                    try onDisk({ () throws(FileError) in try release(for: .metadata) })
+                else { throw error }
             }
-        }
-    }
-
-    private func releaseForRetry() throws(LogError) -> Bool {
-        do throws(FileError) {
-            return try release(for: .metadata)
-        } catch {
-            throw .file(error)
         }
     }
 }
