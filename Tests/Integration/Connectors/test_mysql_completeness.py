@@ -249,7 +249,8 @@ class BadInput:
                 self.assert_changes([("r", 1), ("r", 2)])
                 self.sql(insert([3]))
                 self.assert_changes([("r", 1), ("r", 2), ("c", 3)])
-                self.assertEqual(self.worker.warnings(self.name), "")
+                # A check that began just before the snapshot reports the missing rows until the check is repeated.
+                self.wait(lambda: not self.worker.warnings(self.name), "the end of the warnings")
                 self.sql("DROP TABLE items; CREATE TABLE items (id int, t text); INSERT INTO items VALUES (4, 'é')")
                 self.assertEqual(self.wait(lambda: self.events()[3:], "the new table")[0]["after"]["t"], "é")
             self.doCleanups()

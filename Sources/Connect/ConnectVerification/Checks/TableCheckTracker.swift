@@ -244,10 +244,11 @@ package struct TableCheckTracker: Sendable {
         requestCheck(of: table, because: nil, isRecurring: true)
     }
 
-    /// Requests a new comparison of table and topic for each table whose status shows a problem. Call this method after
-    /// a snapshot of the database has completed, because the snapshot may have fixed these problems.
+    /// Requests a new check of each table whose status shows a problem, or whose check may be running. Call this method
+    /// after a snapshot has completed, because the snapshot may have written the rows that an earlier check misses.
     package mutating func requestChecksAfterSnapshot() {
-        for name in tables where entries[name]?.showsProblem == true {
+        for name in tables
+        where entries[name]?.showsProblem == true || entries[name]?.request != nil {
             requestCheck(of: name, because: nil)
         }
     }

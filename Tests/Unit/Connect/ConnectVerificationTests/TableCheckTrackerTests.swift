@@ -50,6 +50,15 @@ struct TableCheckTrackerTests {
             [before, summary(tracker)] == ["a CHECKING, b VERIFIED", "a VERIFIED, b VERIFIED"])
     }
 
+    @Test func `a check that began before the end of a snapshot is repeated`() {
+        var tracker = verifiedTracker()
+        tracker.requestCheck(of: "a", because: "The table was added")
+        let token = tracker.token
+        tracker.requestChecksAfterSnapshot()
+        tracker.record(Self.differs, of: "a", token: token, now: 2_000)
+        #expect(tracker.dueTables(now: 2_000, interval: 0) == ["a"])
+    }
+
     @Test
     func `the status warns of a difference, and of an unverified table after a suspicious event`() {
         let cases: [(event: String?, TableCheckTracker.Outcome, String)] = [
