@@ -276,6 +276,9 @@ class Execution:
             self.admin.await_high_watermarks(self.refresh_topics())
         elif api in ("EndTxn", "InitProducerId"):
             wait_until("the transaction markers", self.has_no_ending_transactions)
+        elif api == "JoinGroup" and isinstance(response, dict):
+            # Kafka responds before it has committed the record of a new group, and describes only committed groups.
+            self.settled_group(fields["GroupId"])
         elif api == "ShareGroupHeartbeat" and isinstance(response, dict) and response["MemberEpoch"] > 0:
             wait_until("the share state", lambda: self.has_share_state(fields["GroupId"]))
 
