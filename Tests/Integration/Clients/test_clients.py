@@ -83,14 +83,14 @@ class Clients(unittest.TestCase):
             admin.create_topics([NewTopic(name, 3, 3)])[name].result(15)
         self.assertEqual(again.exception.args[0].name(), "TOPIC_ALREADY_EXISTS")
         admin.create_partitions([NewPartitions(name, 5)])[name].result(15)
-        self.assertEqual(len(admin.list_topics(name, 10).topics[name].partitions), 5)
+        # As in Kafka, another broker can respond before it has applied a change.
+        until(lambda: len(admin.list_topics(name, 10).topics[name].partitions) == 5, "the topic has five partitions")
         resource = ConfigResource(ConfigResource.Type.TOPIC, name)
         config = admin.describe_configs([resource])[resource].result(15)
         self.assertEqual(config["retention.ms"].value, "100000")
         cluster = admin.describe_cluster().result(15)
         self.assertEqual(sorted(node.id for node in cluster.nodes), [1, 2, 3])
         admin.delete_topics([name])[name].result(15)
-        # As in Kafka, another broker can respond before it has applied the deletion.
         until(lambda: name not in admin.list_topics(timeout=10).topics, "the topic is deleted")
 
     def test_librdkafka_create_topics_without_waiting_still_returns_validation_errors(self):
