@@ -231,13 +231,13 @@ package final class TransactionCoordinator: Coordinator {
     /// old transaction. The method then rewrites the transaction's state to the log before it responds, because a
     /// replaced coordinator cannot commit that write. Transactions thus keep working without a controller.
     ///
-    /// CONCURRENT_TRANSACTIONS only asks for a retry, so it needs no lease while the partition can commit. A wait would
+    /// CONCURRENT_TRANSACTIONS only requests a retry, so it needs no lease while the partition can commit. A wait would
     /// also delay the other verifications in a partition leader's request.
     private func respondFromMemory(_ ticket: RequestTicket, _ reply: TransactionReply) {
-        let asksForRetry =
+        let requestsRetry =
             reply == .error(.concurrentTransactions)
             && !coordinatorManager.replicaManager.cannotCommit(to: key)
-        if hasValidLease || asksForRetry { return runtime.completeWhenCommitted(ticket, reply) }
+        if hasValidLease || requestsRetry { return runtime.completeWhenCommitted(ticket, reply) }
         if let id = runtime.requestKey(of: ticket),
             let write = stateMachine.confirmOwnership(id, ticket, reply)
         {
