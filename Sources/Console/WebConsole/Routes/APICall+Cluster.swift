@@ -116,10 +116,9 @@ extension APICall {
         let points = Array(history.points.dropFirst())
         return object([
             "times": points.map(\.time),
-            "recordsPerSecond": points.map { (rate($0) ?? Throughput()).recordsPerSecond },
+            "recordsPerSecond": points.map { rate($0)?.recordsPerSecond },
             "bytesPerSecond": points.map { point -> Double? in
-                point.cluster.bytesPerSecond == nil
-                    ? nil : (rate(point) ?? Throughput()).bytesPerSecond
+                point.cluster?.bytesPerSecond == nil ? nil : rate(point)?.bytesPerSecond
             },
         ])
     }

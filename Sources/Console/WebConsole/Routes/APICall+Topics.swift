@@ -10,7 +10,7 @@ extension APICall {
         let sample = await view.sampler.latestUsageSample().sample
         let visible = await visibleGroups()
         let topics = topology.topics.map { topic in
-            let (problems, rate) = (topic.problemCounts, sample?.throughput[topic.name])
+            let (problems, rate) = (topic.problemCounts, sample?.throughput?[topic.name])
             return object([
                 "name": topic.name, "internal": topic.isInternal,
                 "partitions": topic.partitions.count,
@@ -59,7 +59,7 @@ extension APICall {
             let lag = GroupLag(committed, starts: sample.starts, ends: sample.ends).total
             return object(["id": id, "state": listing.state, "lag": lag])
         }
-        let rate = sample?.throughput[name]
+        let rate = sample?.throughput?[name]
         let remoteSizes: [Int64] = tiered.values.filter { $0.isMetadataLoaded }.map {
             $0.remoteSize
         }
@@ -71,7 +71,7 @@ extension APICall {
             "records": ends.increase(of: name, since: starts),
             "recordsPerSecond": rate?.recordsPerSecond, "bytesPerSecond": rate?.bytesPerSecond,
             "partitions": partitions, "configs": configs, "groups": groups,
-            "history": Self.throughputChart(history) { $0.topics[name] },
+            "history": Self.throughputChart(history) { $0.throughput(of: name) },
             "permissions": topic.permissions.operationNames,
         ])
     }

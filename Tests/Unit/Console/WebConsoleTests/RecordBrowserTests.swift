@@ -139,7 +139,15 @@ struct RecordDataDecoderTests {
     }
 }
 
-struct LagHistoryTests {
+struct UsageHistoryTests {
+    @Test func `a topic's throughput is unknown rather than zero after a failed sample`() {
+        let rates = [Throughput(), nil].map { cluster in
+            UsageHistory.Point(time: Timestamp(0), cluster: cluster, topics: [:], groups: [:])
+                .throughput(of: "idle")?.recordsPerSecond
+        }
+        #expect(rates == [0, nil])
+    }
+
     @Test func `a consumer group's lag is unknown rather than zero if it was not measured`() {
         let point = UsageHistory.Point(
             time: Timestamp(0), cluster: Throughput(), topics: [:],

@@ -7,11 +7,17 @@ struct UsageHistory: Sendable {
     /// The values of one sample. Idle topics and groups without lag are omitted.
     struct Point: Sendable {
         let time: Timestamp
-        let cluster: Throughput
+        /// The cluster's throughput, or nil if this sample is the first one or follows a failed sample.
+        let cluster: Throughput?
         let topics: [Identifier: Throughput]
         let groups: [Identifier: (lag: Int64, seconds: Double?)]
         /// The groups whose lag is known. Consecutive points usually share the storage of this set.
         var measuredGroups: Set<Identifier> = []
+
+        /// Returns the throughput of a topic, or nil if the sample has no rates.
+        func throughput(of topic: Identifier) -> Throughput? {
+            cluster == nil ? nil : topics[topic] ?? Throughput()
+        }
 
         /// Returns the lag of a group, or nil if the sample could not measure it.
         func lag(of group: Identifier) -> (lag: Int64, seconds: Double?)? {
@@ -28,11 +34,11 @@ struct UsageHistory: Sendable {
     private(set) var points: [Point] = []
 
     mutating func append(_ sample: UsageSample) {
-        let cluster = sample.throughput.values.reduce(Throughput(), +)
+        let cluster = sample.throughput?.values.reduce(Throughput(), +)
         append(
             Point(
                 time: sample.time, cluster: cluster,
-                topics: sample.throughput.filter { $0.value.recordsPerSecond != 0 },
+                topics: sample.throughput?.filter { $0.value.recordsPerSecond != 0 } ?? [:],
                 groups: sample.groups.compactMapValues { group in
                     group.lag.flatMap { $0 > 0 ? ($0, group.lagSeconds) : nil }
                 }, measuredGroups: Set(sample.groups.filter { $0.value.lag != nil }.keys)))

@@ -36,8 +36,8 @@ struct UsageSample: Sendable {
     private(set) var groups: [Identifier: GroupSample]
     /// The IDs of the groups that have committed an offset for each topic, sorted.
     private(set) var readers: [Identifier: [Identifier]] = [:]
-    /// The throughput of each topic since the previous sample.
-    private(set) var throughput: [Identifier: Throughput] = [:]
+    /// The throughput of each topic since the previous sample, or nil if there is no previous sample.
+    private(set) var throughput: [Identifier: Throughput]?
     /// For each broker, the records per second that were appended to the partitions that the broker leads.
     private(set) var brokerRates: [Int32: Double] = [:]
     /// The recent rebalances of all groups, newest first.
@@ -71,6 +71,7 @@ struct UsageSample: Sendable {
     private mutating func addThroughput(since previous: UsageSample, _ topology: Topology) {
         let seconds = Double(max(1, (instant - previous.instant).inMilliseconds)) / 1000
         var appended: [Int32: [Int64?]] = [:]
+        throughput = [:]
         for topic in topology.topics {
             var (records, bytes): ([Int64?], [Int64?]) = ([], [])
             // A partition without a leader receives no records, and a new partition counts from the next sample on.
@@ -82,7 +83,7 @@ struct UsageSample: Sendable {
                 bytes.append(sizes.ofLeaders.increase(of: name, since: previous.sizes.ofLeaders))
                 appended[partition.leader, default: []].append(count)
             }
-            throughput[topic.name] = Throughput(
+            throughput?[topic.name] = Throughput(
                 recordsPerSecond: records.total.map { Double($0) / seconds },
                 bytesPerSecond: bytes.total.map { Double($0) / seconds })
         }
