@@ -39,7 +39,8 @@ final class GroupDriver {
             rebalanceTimeout: cluster.membership.rebalanceTimeout, client: cluster.client,
             runtime: runtime, log: log)
         groupMember.remedies[.inconsistentGroupProtocol] =
-            "The group has members that are not Connect workers. Set the workers' group.id to an unused name."
+            "If the group has members that are not Connect workers, set the workers' group.id to an unused name. "
+            + "Otherwise, set connect.protocol to the value that the other workers use."
     }
 
     private var now: Instant { loop.now }
