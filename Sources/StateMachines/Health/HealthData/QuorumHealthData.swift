@@ -72,7 +72,10 @@ package struct QuorumHealthData: Sendable {
     ) {
         (self.leader, self.epoch, self.highWatermark) = (leader, epoch, highWatermark)
         (self.voters, self.observers) = (voters, observers)
-        leaderTime = (voters + observers).map(\.lastFetch).filter { $0 != .none }.max()
+        // The leader reports its current time as its own last fetch. The latest fetch of another replica is only a
+        // fallback, because that fetch can lie in the future after the leader's clock was set back.
+        let timed = (voters + observers).filter { $0.lastFetch != .none }
+        leaderTime = timed.first { $0.id == leader }?.lastFetch ?? timed.map(\.lastFetch).max()
     }
 
     package var majority: Int { voters.count / 2 + 1 }
@@ -83,7 +86,10 @@ package struct QuorumHealthData: Sendable {
     }
 
     private func timeSinceFetch(of replica: Replica) -> Duration? {
-        replica.lastFetch == .none ? nil : leaderTime.map { $0 - replica.lastFetch }
+        guard let leaderTime, replica.lastFetch != .none, replica.lastFetch <= leaderTime else {
+            return nil
+        }
+        return leaderTime - replica.lastFetch
     }
 
     private func isFetching(_ replica: Replica) -> Bool {
