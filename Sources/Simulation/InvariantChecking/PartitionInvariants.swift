@@ -207,6 +207,14 @@ final class PartitionInvariants {
         if status.isLeader, status.newestEpochStart ?? status.logEndOffset < end {
             track.hadLeaderWithLostEnd = true
         }
+        // If the journal has restored only the newest of the lost batches, the log has its end again, but has a gap.
+        // Like a corrupt log, that log can win an election, and must be repaired by the end of the run.
+        if !track.isVolatile, status.logEndOffset >= end,
+            let log = disks.log(of: node, track.name, .visible),
+            track.committed.difference(from: log, in: .zero..<min(end, track.committed.end)) != nil
+        {
+            track.corruptReplicas.insert(node)
+        }
     }
 
     private func checkLeaderTenure(
