@@ -219,7 +219,11 @@ final class AdminWorkload {
         cluster.time.schedule(after: .milliseconds(cluster.randomInt(10...100))) { [self] in
             if isStarted {
                 late.kill()
-                cluster.time.schedule(after: .milliseconds(delay)) { late.start() }
+                // If the node has started in the meantime, a scenario may have stopped it again on purpose.
+                let killed = late.incarnation
+                cluster.time.schedule(after: .milliseconds(delay)) {
+                    if late.incarnation == killed { late.start() }
+                }
             } else {
                 cluster.delayMetadata(to: late, by: .milliseconds(delay))
             }
