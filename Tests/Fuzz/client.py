@@ -109,6 +109,8 @@ class Client:
         self.connections[route] = connection
         if len(frame) > DECODED_BYTES_MAX:
             entry[1] = f"{len(frame)} bytes"
+            # The response may have throttled the connection.
+            self.disconnect(route)
             return None
         decoded = decode_response(api, version, frame)
         errors = schemas.error_codes(decoded)
