@@ -103,17 +103,17 @@ extension QuorumHealthData {
         let others = voters.map(\.id).filter { !stopped.contains($0) }
         let usable = others.filter { !unusable.contains($0) }
         guard usable.count >= min(majority, others.count) else { return .noLeader }
-        let remaining = voters.map { voter in
+        // The copy keeps `leaderTime`, because all timestamps still come from the clock of the current leader.
+        var remaining = self
+        remaining.leader = usable.contains(leader) ? leader : usable.first ?? leader
+        remaining.voters = voters.map { voter in
             usable.contains(voter.id)
                 ? voter
                 : Replica(
                     id: voter.id, directoryID: voter.directoryID, logEnd: voter.logEnd,
                     lastFetch: .none, lastCaughtUp: .none)
         }
-        return .described(
-            QuorumHealthData(
-                leader: usable.contains(leader) ? leader : usable.first ?? leader, epoch: epoch,
-                highWatermark: highWatermark, voters: remaining, observers: observers))
+        return .described(remaining)
     }
 }
 

@@ -57,10 +57,10 @@ package struct QuorumHealthData: Sendable {
     /// How long a fetching voter may stay behind the high watermark before it no longer counts as active.
     private static let lagTimeout = Duration.seconds(5)
 
-    package let leader: BrokerID
+    package internal(set) var leader: BrokerID
     package let epoch: Term
     package let highWatermark: Offset
-    package let voters: [Replica]
+    package internal(set) var voters: [Replica]
     package let observers: [Replica]
     /// The current time on the quorum leader's clock, or nil if the DescribeQuorum response has no timestamps (version
     /// 0).
