@@ -232,18 +232,6 @@ public final class InvariantChecker {
         return state?.hadUncleanElection == true
     }
 
-    /// Returns true if an outdated leader of the partition has ever served reads.
-    package func hadOutdatedLeader(in topicPartition: TopicPartition) -> Bool {
-        let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
-        return state?.hadOutdatedLeader == true
-    }
-
-    /// Records that fault injection is about to damage the manifest of a replica on a stopped node.
-    package func willDamageManifest(of topicPartition: TopicPartition, on node: BrokerID) {
-        let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
-        if state?.outdatedReplicas.contains(node) == true { state?.forgottenRebuilds.insert(node) }
-    }
-
     /// Returns true if a reassignment has ever removed a replica of the partition.
     package func hasRemovedReplicas(_ topicPartition: TopicPartition) -> Bool {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }

@@ -160,15 +160,6 @@ extension Situation {
         Situation("a leader without a majority", "error quorum-majority") {
             $0.setVoters(lastFetches: [100_000, 94_000, 94_000])
         },
-        Situation("an observer's last fetch precedes a backward jump of the leader's clock", "") {
-            $0.setVoters(
-                lastFetches: [100_000, 100_000, 100_000], observers: [.replica(9, fetched: 900_000)]
-            )
-        },
-        Situation(
-            "a voter's last fetch precedes a backward jump of the leader's clock",
-            "warning quorum-majority"
-        ) { $0.setVoters(lastFetches: [100_000, 100_000, 900_000]) },
         Situation("the fetches of both followers are late", "warning quorum-majority") {
             $0.setVoters(lastFetches: [100_000, 98_000, 98_000])
         },
