@@ -79,7 +79,7 @@ final class PartitionCheckState {
     var hadOutdatedLeader = false
     /// The nodes whose replica needed a rebuild when it was last observed.
     var outdatedReplicas: Set<BrokerID> = []
-    /// The nodes whose manifest was damaged while their replica needed a rebuild. Only the manifest records that need.
+    /// The nodes whose replica may have lost the flag `needsRebuild`, because a fault has damaged its manifest.
     var forgottenRebuilds: Set<BrokerID> = []
     /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.
     var onUncleanElection: ((UncleanElectionResult) -> Void)?

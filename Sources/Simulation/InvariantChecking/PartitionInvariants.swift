@@ -222,7 +222,7 @@ final class PartitionInvariants {
             track.hadLeaderWithLostEnd = true
         }
         // If the journal has restored only the newest of the lost batches, the log has its end again, but has a gap.
-        // Like a corrupt log, that log can win an election, and must be repaired by the end of the run.
+        // That log can win an election before its repair, so the checker treats it as a corrupt log.
         if !track.isVolatile, status.logEndOffset >= end,
             let log = disks.log(of: node, track.name, .visible),
             track.committed.difference(from: log, in: .zero..<min(end, track.committed.end)) != nil

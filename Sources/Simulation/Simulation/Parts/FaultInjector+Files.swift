@@ -41,7 +41,7 @@ extension FaultInjector {
         return true
     }
 
-    /// Reports to the invariant checker which of the files that are about to be damaged are manifests.
+    /// Calls `willDamageManifest` for each partition whose manifest is in `paths`.
     private func announceManifestDamage(among paths: [String], on node: SimulatedNode) {
         for partition in allPartitions
         where node.paths(of: partition, endingIn: PartitionLog.manifestName)

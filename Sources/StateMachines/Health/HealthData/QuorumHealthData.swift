@@ -85,6 +85,7 @@ package struct QuorumHealthData: Sendable {
         (voters + observers).filter { $0.id == id }.compactMap { timeSinceFetch(of: $0) }.min()
     }
 
+    /// Returns nil if the replica has never fetched, or if the leader's clock was set back to before the last fetch.
     private func timeSinceFetch(of replica: Replica) -> Duration? {
         guard let leaderTime, replica.lastFetch != .none, replica.lastFetch <= leaderTime else {
             return nil

@@ -14,7 +14,7 @@ struct UsageHistory: Sendable {
         /// The groups whose lag is known. Consecutive points usually share the storage of this set.
         var measuredGroups: Set<Identifier> = []
 
-        /// Returns the throughput of a topic, or nil if the sample has no rates.
+        /// Returns the throughput of a topic, or nil if the sample could not measure throughput.
         func throughput(of topic: Identifier) -> Throughput? {
             cluster == nil ? nil : topics[topic] ?? Throughput()
         }
