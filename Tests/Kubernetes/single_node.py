@@ -159,7 +159,13 @@ class SingleNodeCluster(contextlib.ExitStack):
             node_monitor_grace_period="10m",
             flex_volume_plugin_dir=self.path("plugins"),
         )
-        self.launch("kube-scheduler", kubeconfig=self.kubeconfig, leader_elect="false")
+        # The scheduler can miss that a pod's claim was bound. By default, it then retries only after five minutes.
+        self.launch(
+            "kube-scheduler",
+            kubeconfig=self.kubeconfig,
+            leader_elect="false",
+            pod_max_in_unschedulable_pods_duration="10s",
+        )
 
     def start_container_runtime(self, image_archive):
         addresses = {"type": "host-local", "subnet": POD_NETWORK, "routes": [{"dst": "0.0.0.0/0"}]}
