@@ -1,4 +1,5 @@
 import Bytes
+import Glibc
 import Model
 import Ports
 import Testing
@@ -159,11 +160,19 @@ struct ConnectingTests {
     @Test func `closing a listener releases its port`() throws {
         let server = try LoopbackTestServer()
         server.listener.close()
-        _ = try server.loops[0].run { 0 }
-        let again = try server.transport.listen(
-            host: "127.0.0.1", port: server.port, options: SocketOptions(framing: .none),
-            loops: [server.loop]
-        ) { _ in nil }
+        func listenAgain() throws -> any Listener {
+            try server.transport.listen(
+                host: "127.0.0.1", port: server.port, options: SocketOptions(framing: .none),
+                loops: [server.loop]
+            ) { _ in nil }
+        }
+        // The event loop closes the socket later, and a child process of another test holds a copy until its exec.
+        var retried: (any Listener)?
+        for _ in 0..<1_000 where retried == nil {
+            retried = try? listenAgain()
+            usleep(10_000)
+        }
+        let again = try retried ?? listenAgain()
         #expect(again.port == server.port)
         again.close()
     }

@@ -22,7 +22,9 @@ struct EntropyAndWorkerPoolTests {
             values.put(nice(0))
             inner.run { values.put(nice(0)) }
         }
-        let expected: Int32 = min(own + 10, 19)
+        // The pools start from the main thread's nice value, which can differ from the value of the test's thread.
+        let main: Int32 = getpriority(__priority_which_t(PRIO_PROCESS.rawValue), id_t(getpid()))
+        let expected: Int32 = min(main + 10, 19)
         #expect(try values.take(2) == [expected, expected])
         #expect(nice(0) == own)
     }
