@@ -1,5 +1,4 @@
 import Bytes
-import Glibc
 import Model
 import Ports
 import Testing
@@ -168,9 +167,9 @@ struct ConnectingTests {
         }
         // The event loop closes the socket later, and a child process of another test holds a copy until its exec.
         var retried: (any Listener)?
-        for _ in 0..<1_000 where retried == nil {
+        for _ in 0..<100_000 where retried == nil {
+            _ = try server.loops[0].run { 0 }
             retried = try? listenAgain()
-            usleep(10_000)
         }
         let again = try retried ?? listenAgain()
         #expect(again.port == server.port)
