@@ -1,6 +1,5 @@
 package import Model
 
-/// Tracks the replicas that need a rebuild.
 extension InvariantChecker {
     /// Returns true if an outdated leader of the partition has ever served reads.
     package func hadOutdatedLeader(in topicPartition: TopicPartition) -> Bool {
@@ -8,7 +7,8 @@ extension InvariantChecker {
         return state?.hadOutdatedLeader == true
     }
 
-    /// Records that fault injection is about to damage the manifest of a replica on a stopped node.
+    /// Must be called before a fault damages a replica's manifest. If the replica needs a rebuild, it can lose that
+    /// flag, so the checker treats it as an outdated leader if it is elected.
     package func willDamageManifest(of topicPartition: TopicPartition, on node: BrokerID) {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
         if state?.outdatedReplicas.contains(node) == true { state?.forgottenRebuilds.insert(node) }

@@ -79,7 +79,7 @@ final class PartitionCheckState {
     var hadOutdatedLeader = false
     /// The nodes whose replica needed a rebuild when it was last observed.
     var outdatedReplicas: Set<BrokerID> = []
-    /// The nodes whose replica may have lost the flag `needsRebuild`, because a fault has damaged its manifest.
+    /// The nodes whose replica needed a rebuild when a fault damaged its manifest, which stores `needsRebuild`.
     var forgottenRebuilds: Set<BrokerID> = []
     /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.
     var onUncleanElection: ((UncleanElectionResult) -> Void)?

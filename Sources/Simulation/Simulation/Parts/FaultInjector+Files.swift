@@ -41,7 +41,7 @@ extension FaultInjector {
         return true
     }
 
-    /// Calls `willDamageManifest` for each partition whose manifest is in `paths`.
+    /// Reports the manifests in `paths` to the checker, because damage to a manifest can erase `needsRebuild`.
     private func announceManifestDamage(among paths: [String], on node: SimulatedNode) {
         for partition in allPartitions
         where node.paths(of: partition, endingIn: PartitionLog.manifestName)

@@ -165,7 +165,7 @@ struct ConnectingTests {
                 loops: [server.loop]
             ) { _ in nil }
         }
-        // The event loop closes the socket later, and a child process of another test holds a copy until its exec.
+        // The close is asynchronous, and a process that another test spawns can briefly inherit the socket.
         var retried: (any Listener)?
         for _ in 0..<100_000 where retried == nil {
             _ = try server.loops[0].run { 0 }
