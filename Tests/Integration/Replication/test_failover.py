@@ -1,7 +1,7 @@
 """Kills, pauses and restarts nodes under load. No acknowledged record may be lost, and writes must resume in time.
 
 Recovery times are printed. The only assertion on them is a generous timeout that distinguishes slow recovery from none.
-The failover times are in docs/test-results.md, and `client_failover.py` measures them.
+The failover times are in docs/performance.md, and `client_failover.py` measures them.
 """
 
 import os

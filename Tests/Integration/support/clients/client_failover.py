@@ -3,7 +3,7 @@
 Each fault has its own three-node cluster, and the clusters run side by side. A trial starts one producer per client,
 and then kills, freezes, shuts down or cuts off a leader. The node rejoins the cluster before the next trial. If
 KAFKA_HOME is set, the same trials also run against Apache Kafka. `make failover-bench` prints the table that
-docs/test-results.md publishes.
+docs/performance.md publishes.
 
 The producers in Programs/Producers take the arguments BOOTSTRAP TOPIC PARTITIONS [SETTING=VALUE ...]. They send one
 record to each partition every 20 ms and print "PARTITION ok" or "PARTITION ERROR" for each result.
