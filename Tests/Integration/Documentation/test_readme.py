@@ -17,7 +17,6 @@ from support.pages import BASE, LIMIT, Page, blocks, on_our_ports
 TESTING_PAGES = [
     "README.md",
     "docs/testing.md",
-    "docs/test-results.md",
     "docs/performance.md",
     "Tests/Fuzz/README.md",
     "Tests/Interop/README.md",
@@ -88,7 +87,7 @@ class Quickstart(Page):
         found = blocks("docs/quickstart.md")
         self.assertEqual(found.pop("Start"), ["martlet up"])
         # The single node needs the cluster's ports, so it has its own test.
-        del found["Start a node by hand"]
+        del found["Start a single node"]
         process = self.up(BASE, directory="martlet-data")
         printed = {}
         for heading, scripts in found.items():
@@ -111,7 +110,7 @@ class Quickstart(Page):
         self.assertEqual(process.wait(LIMIT), 0)
 
     def test_quickstart_commands_start_a_single_node_manually(self):
-        (block,) = blocks("docs/quickstart.md")["Start a node by hand"]
+        (block,) = blocks("docs/quickstart.md")["Start a single node"]
         self.assertTrue(block.splitlines()[-1].startswith("martlet server-start "))
         os.makedirs(os.path.join(self.directory, "cluster-configs"))
         with open(os.path.join(ROOT, "cluster-configs", "single.properties")) as file:
