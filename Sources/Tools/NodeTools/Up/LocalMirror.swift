@@ -8,7 +8,7 @@ internal import Ports
 internal import ToolKit
 
 /// The cluster mirror of `martlet up --sites 2`, with which the second local cluster (site b) copies all topics of the
-/// first cluster (site a) (decision 0441).
+/// first cluster (site a).
 struct LocalMirror {
     private static let name: Identifier = "dr"
     private static let timeout = Duration.seconds(20)
