@@ -31,11 +31,11 @@ import group_bench  # noqa: E402
 import iceberg_bench  # noqa: E402
 import lifecycle  # noqa: E402
 import openmessaging  # noqa: E402
-import operations  # noqa: E402
 import ordered_queues  # noqa: E402
 import peak  # noqa: E402
 import planner  # noqa: E402
 import registry  # noqa: E402
+import replicated_operations  # noqa: E402
 import rolling_restart  # noqa: E402
 import streams  # noqa: E402
 import tiered_storage  # noqa: E402
@@ -159,7 +159,7 @@ def plan(options):
             if name in chosen
         ]
     if "kafka" in chosen:
-        tasks += apache_kafka.plan(options) + operations.plan(options)
+        tasks += apache_kafka.plan(options) + replicated_operations.plan(options)
     if "openmessaging" in chosen:
         tasks += openmessaging.plan(options)
     if "peak" in chosen:
