@@ -69,10 +69,11 @@ def missing_prerequisite():
 class ComparedCluster:
     """A cluster of one of the two systems, with a plaintext listener and a TLS listener on each node."""
 
-    def __init__(self, implementation, nodes, **settings):
+    def __init__(self, implementation, nodes, port_base=None, **settings):
         self.name = implementation.lower()
         settings = SETTINGS | settings
-        self.cluster = DefaultSettingsCluster(implementation, nodes, port_base=PORT_BASES[implementation], **settings)
+        port_base = port_base or PORT_BASES[implementation]
+        self.cluster = DefaultSettingsCluster(implementation, nodes, port_base=port_base, **settings)
         self.nodes = list(self.cluster.nodes.values())
         self.servers = self.cluster.bootstrap
         certificates = Certificates(os.path.join(self.cluster.directory, "certificates"))

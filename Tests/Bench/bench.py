@@ -42,6 +42,7 @@ import tiered_storage  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
 from loads import ComparisonCluster, MartletCluster, count, measure_on_new_topic  # noqa: E402
+from operations import comparison  # noqa: E402
 from plot import picture  # noqa: E402
 from programs import Programs  # noqa: E402
 from report import Report  # noqa: E402
@@ -160,6 +161,8 @@ def plan(options):
         ]
     if "kafka" in chosen:
         tasks += apache_kafka.plan(options) + replicated_operations.plan(options)
+    if "operations" in chosen:
+        tasks += comparison.plan(options)
     if "openmessaging" in chosen:
         tasks += openmessaging.plan(options)
     if "peak" in chosen:
@@ -208,7 +211,7 @@ def perform(tasks, report, output):
 def read_options():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parts = ("loads", "kafka", "openmessaging", "peak", "queues", "connectors", "iceberg", "copy")
-    parts += ("rolling-restart", *PARTS)
+    parts += ("operations", "rolling-restart", *PARTS)
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: {', '.join(parts)}")
     parser.add_argument("--cell", default="", help="run only the workloads whose name contains this text")
     parser.add_argument("--runs", type=int, help="runs per workload (default: 3, or 1 with --quick)")
@@ -231,7 +234,7 @@ def read_options():
         help="run only the shapes of `openmessaging` on these axes, such as `partitions`",
     )
     parser.add_argument(
-        "--baseline", type=os.path.abspath, help="another Martlet binary for `batch-cost` and `connectors`"
+        "--baseline", type=os.path.abspath, help="another Martlet binary for `batch-cost`, `connectors` and `operations`"
     )
     parser.add_argument("--replicas", type=int, default=rolling_restart.REPLICAS, help="size of `rolling-restart`")
     parser.add_argument("--rate", type=int, help="records/s of the shapes in `openmessaging` that vary no rate")
