@@ -26,7 +26,21 @@ package final class MetadataResponder {
     private struct DelayedResponse {
         let context: RequestContext
         let leaders: Set<BrokerID>
+        /// The brokers that the response lists even if the controller has fenced them during the delay.
+        ///
+        /// If one response both replaces a leader and omits that broker, librdkafka closes the broker's handle, and
+        /// discards the new leader with it. The client then waits up to a second for its next Metadata request.
+        let retainedBrokers: [MetadataResponse.MetadataResponseBroker]
         let build: () -> MetadataResponse
+
+        func send() {
+            var response = build()
+            for broker in retainedBrokers
+            where !response.brokers.contains(where: { $0.nodeID == broker.nodeID }) {
+                response.brokers.append(broker)
+            }
+            context.respond(response)
+        }
     }
 
     private unowned let shard: Shard
@@ -67,7 +81,13 @@ package final class MetadataResponder {
             return
         }
         if delayed.isEmpty { scheduleCheck() }
-        delayed.append(DelayedResponse(context: scope.context, leaders: leaders, build: build))
+        let isLibrdkafka = scope.connection?.identity.software.isLibrdkafka ?? false
+        let retained = response.brokers.filter {
+            isLibrdkafka && leaders.contains(BrokerID($0.nodeID))
+        }
+        delayed.append(
+            DelayedResponse(
+                context: scope.context, leaders: leaders, retainedBrokers: retained, build: build))
     }
 
     /// Drops the delayed Metadata responses when a simulated process ends.
@@ -102,6 +122,6 @@ package final class MetadataResponder {
         let ready = delayed.filter { $0.leaders.isDisjoint(with: disconnected) }
         delayed.removeAll { $0.leaders.isDisjoint(with: disconnected) }
         if !delayed.isEmpty { scheduleCheck() }
-        for request in ready { request.context.respond(request.build()) }
+        for response in ready { response.send() }
     }
 }

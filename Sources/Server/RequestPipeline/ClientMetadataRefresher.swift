@@ -91,7 +91,7 @@ extension ClientConnection {
 
 extension ClientSoftware {
     /// True for librdkafka and for the bindings that report a name of their own, such as `confluent-kafka-go`.
-    fileprivate var isLibrdkafka: Bool {
+    package var isLibrdkafka: Bool {
         name.hasSuffix("rdkafka") || name.hasPrefix("rdkafka") || name.hasPrefix("confluent-kafka-")
     }
 }

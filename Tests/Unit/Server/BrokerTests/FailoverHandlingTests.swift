@@ -164,12 +164,29 @@ struct FailoverHandlingTests {
         #expect(try other.leader() == 1)
         loop.run(.milliseconds(300))
         #expect(try affected.leader() == nil)
+        try replaceRemoteLeader()
+        #expect(try affected.leader() == 1)
+    }
+
+    @Test(arguments: [("librdkafka", [1, 2]), ("apache-kafka-java", [1])] as [(String, [Int32])])
+    func `only a delayed Metadata response to librdkafka still lists the replaced leader`(
+        software: String, brokers: [Int32]
+    ) throws {
+        shard.context.node.disconnectedLeaders.disconnected(2, now: loop.now)
+        let client = TestClient(of: shard, software: software)
+        try client.requestMetadata(of: "remote")
+        try replaceRemoteLeader()
+        #expect(try client.response(MetadataResponse.self)?.brokers.map(\.nodeID) == brokers)
+        try client.requestMetadata(of: "remote")
+        #expect(try client.response(MetadataResponse.self)?.brokers.map(\.nodeID) == [1])
+    }
+
+    private func replaceRemoteLeader() throws {
         var change = PartitionChangeRecord()
         (change.topicID, change.leader, change.isr) = (remote.uuid, 1, [1])
         change.partitionID = 0
         try apply([.partitionChange(change), Self.registration(of: 2, isFenced: true)])
         loop.run(.milliseconds(20))
-        #expect(try affected.leader() == 1)
     }
 
     @Test func `a delayed Metadata response returns the old leader if no new leader is elected`()
