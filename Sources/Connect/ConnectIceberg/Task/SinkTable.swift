@@ -54,6 +54,7 @@ final class SinkTable {
     /// The positions of the key's columns in the batch's schema.
     private var keyPositions: [Int] = []
     private var ignoredFields: Set<String> = []
+    private var textNumberColumns: [String] = []
     private var commitDuration: Duration?
     private(set) var commitFailure: SinkTableStatus.CommitFailure?
 
@@ -190,6 +191,7 @@ final class SinkTable {
                     copyRequest: record.offset))
         }
         if !converter.ignoredFields.isEmpty { warnAboutIgnoredFields() }
+        if converter.textNumberColumns != textNumberColumns { warnAboutTextNumbers() }
         return nil
     }
 
@@ -249,6 +251,17 @@ final class SinkTable {
         if let earlier = current ?? progress.position.key?.fieldIDs, Set(earlier) != Set(ids) {
             throw CopyNeeded(SinkStop.keyChanged(name, from: earlier, to: ids).error)
         }
+    }
+
+    private func warnAboutTextNumbers() {
+        textNumberColumns = converter.textNumberColumns
+        services.setWarning(
+            "numbersStoredAsText", about: name,
+            textNumberColumns.isEmpty
+                ? nil
+                : "The table \(name) stores the numbers of the columns \(textNumberColumns) as exact text, because they "
+                    + "may not fit an Iceberg decimal. Cast these columns before you compare or add their values."
+        )
     }
 
     private func warnAboutIgnoredFields() {

@@ -60,12 +60,8 @@ struct MigrationCheck {
         if !isStrict, type == .string, meaning == .plain || source.kind == .string { return nil }
         if case .time = meaning, type == .time { return nil }
         if let natural = source.primitiveType {
-            let isNumber =
-                if case .decimal = source.logicalType { true } else {
-                    meaning == .variableScaleDecimal
-                }
             let fits =
-                natural == type || (type.isNumber && (natural.isNumber || isNumber))
+                natural == type || (type.isNumber && (natural.isNumber || source.isDecimal))
                 || (!isStrict && natural.isTimestamp && type.isTimestamp)
             return fits ? nil : (column, source)
         }

@@ -15,9 +15,9 @@ package struct RowOptions {
     package var replacesInfinity = false
     /// True if the table's types and key were derived from earlier records, and not chosen by a user.
     package var isCreatedBySink = false
-    /// True if the caller performs `Conversion.rewrite`, so that a number without a scale can have a decimal column.
+    /// True if the caller performs `Conversion.rewrite`, so that the data can determine the type of a decimal column.
     package var canRewrite = false
-    /// The names of the numbers without a scale that must remain text in a new table.
+    /// The names of the columns of numbers that must remain text in a new table.
     package var textColumns: Set<String> = []
     /// The value that marks an unchanged column in a change event, or nil to store all values as they are.
     package var placeholder: ToastPlaceholder? = ToastPlaceholder(ToastPlaceholder.defaultText)
@@ -59,6 +59,8 @@ package final class RowConverter {
 
     /// The dotted names of the fields of the latest change that have a value but no column.
     package private(set) var ignoredFields: [String] = []
+    /// The top-level columns in which the sink stores the latest change's decimals, or arrays of decimals, as text.
+    package private(set) var textNumberColumns: [String] = []
     /// True once a record's primitive key has differed from its row's key column. Set it in each new converter of the
     /// table, because a tombstone would otherwise delete an unrelated row.
     package var hasUnrelatedKeys: Bool {
@@ -160,15 +162,15 @@ package final class RowConverter {
         return found
     }
 
-    /// Gives each new top-level column for numbers without a scale a decimal type that holds the change's number. A key
-    /// remains text, because a rewrite would change the key's field ID.
+    /// Chooses a decimal type from the change's number for each new top-level column whose declared numbers fit no
+    /// decimal type. A key remains text, because a rewrite would change the key's field ID.
     private func chooseDecimalTypes(in evolved: inout IcebergSchema, for change: RecordChange)
         throws(ConnectError)
     {
         guard options.canRewrite else { return }
         try root.forEachField(of: change.row.value, schema: change.row.schema) {
             name, value, position, source in
-            guard position == nil, source.meaning == .variableScaleDecimal,
+            guard position == nil, source.schema?.primitiveType == .string,
                 !options.textColumns.contains(name),
                 let index = evolved.fields.firstIndex(where: { options.isSameName($0.name, name) }),
                 !evolved.identifierFieldIDs.contains(evolved.fields[index].id),
@@ -208,6 +210,18 @@ package final class RowConverter {
                 remedy: "Convert or rename the field with a transform, or write to a new table.")
         }
         checked.types = row
+        textNumberColumns = row.fields.filter(storesNumbersAsText).map(\.name)
+    }
+
+    private func storesNumbersAsText(_ field: Field) -> Bool {
+        guard options.isCreatedBySink, let position = root.position(ofField: field.name) else {
+            return false
+        }
+        var (source, type) = (field.schema, schema.fields[position].type)
+        while case .list(let element) = type, let elements = source.valueSchema {
+            (source, type) = (elements, element.type)
+        }
+        return source.isDecimal && type == .string
     }
 
     /// Rejects an appended change event that lacks a value, because no earlier row can supply the value.

@@ -32,6 +32,12 @@ extension Schema {
         }
     }
 
+    /// True for a decimal, with or without a fixed scale.
+    var isDecimal: Bool {
+        if case .decimal = logicalType { return true }
+        return SourceType(self).meaning == .variableScaleDecimal
+    }
+
     /// The narrowest primitive type that holds all values, to which an existing column may be widened.
     var wideningType: IcebergType? {
         guard case .decimal(_, let scale) = primitiveType else { return primitiveType }
