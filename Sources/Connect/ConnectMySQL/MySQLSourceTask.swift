@@ -73,7 +73,9 @@ final class MySQLSourceTask: VerifiableSourceTask {
         }
         if reported.position == nil { context.requestCommit() }
         reported = (position, context.uptime)
-        return collector.takeBatch(endingWith: position.offset)
+        var offset = position.offset
+        if writer.settings.common.copiesTables { history.storeProtectedTables(in: &offset) }
+        return collector.takeBatch(endingWith: offset)
     }
 
     func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError) {

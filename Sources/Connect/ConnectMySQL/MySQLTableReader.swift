@@ -40,10 +40,13 @@ final class MySQLTableReader: ConsistentTableReader {
         let offset = try context.offsets(for: [writer.events.partition])[writer.events.partition]
         let position = try offset.map(BinlogPosition.init) ?? BinlogPosition()
         try writer.events.restoreWriterID(from: offset)
+        settings.common.widenedColumns = try WidenedColumns(offset)
         source = try context.interruption.runCancellable(cancellation) { [cancellation] in
             // The history is optional here. It supplies the original names of a few types, such as BOOLEAN, and the
             // former names of excluded and masked columns.
-            _ = try position.historyID.map(history.recover)
+            if try position.historyID.map(history.recover) == false {
+                try history.recoverProtectedTables(from: offset)
+            }
             settings.earlierBigintMode = try history.unsignedBigintMode(at: position)
             let catalog = try MySQLCatalog(settings, cancellation: cancellation)
             catalog.identifyConnector(named: context.connectorName, to: writer.events)
@@ -64,9 +67,6 @@ final class MySQLTableReader: ConsistentTableReader {
         snapshot = opened
         return DatabaseSnapshot(position: opened.coordinates.description)
     }
-
-    /// Returns no columns, because the binlog also has the values of generated columns.
-    func omittedColumns(of table: String) -> [String] { [] }
 
     func tables() throws(ConnectError) -> [CapturedTableDescription] {
         let tables = try runCancellable { try catalog.tables(where: settings.captures) }

@@ -188,12 +188,24 @@ package final class PostgresDatabase: CapturedDatabase {
     }
 
     package func removeObjects() throws -> [String] {
-        var removed = try dropSlot() ? ["the replication slot \(slot)"] : []
-        let names = settings.publications
-        for name in [names.main, names.inserts] where try Publication(name, on: connection) != nil {
+        var removed = try dropSlot() ? ["Removed the replication slot \(slot)."] : []
+        func drop(publication name: String) throws {
+            guard try Publication(name, on: connection) != nil else { return }
             try connection.executeScript("DROP PUBLICATION \(name.quoted)")
-            removed.append("the publication \(name)")
+            removed.append("Removed the publication \(name).")
         }
+        try drop(publication: settings.publications.main)
+        let (count, remaining) = try FormerIdentities(catalog: catalog).restore()
+        if count > 0 {
+            removed.append(
+                "Removed REPLICA IDENTITY FULL from \(count) \(count == 1 ? "table" : "tables").")
+        }
+        if !remaining.isEmpty {
+            removed.append(
+                "Some tables keep REPLICA IDENTITY FULL, because another publication may need it. When no "
+                    + "publication does, run: \(remaining.joined(separator: " "))")
+        }
+        try drop(publication: settings.publications.inserts)
         let trigger = PublicationGuard(catalog: catalog)
         guard try trigger.isCurrent() != nil else { return removed }
         try settings.address.explainingPermissionErrors {
@@ -208,6 +220,6 @@ package final class PostgresDatabase: CapturedDatabase {
             // The schema stays if it has the triggers of other connectors.
             guard error.sqlState == Self.dependentObjectsState else { throw error }
         }
-        return removed + ["the event trigger"]
+        return removed + ["Removed the event trigger."]
     }
 }

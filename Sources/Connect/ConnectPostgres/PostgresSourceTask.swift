@@ -16,6 +16,8 @@ final class PostgresSourceTask: VerifiableSourceTask {
     /// Limits the time that the task spends on checks of PostgreSQL's system catalogs. The pause between two checks is
     /// the duration of the last check multiplied by this factor, within the bounds in `checkInterval`.
     private static let checkPauseFactor = 100
+    /// The factor that replaces `checkPauseFactor` for the confirmation of a cut that a sink waits for.
+    private static let confirmationPauseFactor = 5
     private static let serverProbeInterval = Duration.seconds(1)
     /// The minimum time between two updates of the publication's tables.
     private static let publicationInterval = Duration.seconds(1)
@@ -46,6 +48,8 @@ final class PostgresSourceTask: VerifiableSourceTask {
     private var nextServerProbe = Duration.zero
     private var nextCheck = Duration.zero
     private var nextPublicationUpdate = Duration.zero
+    /// The end and the duration of the latest attempt to confirm a boundary.
+    private var lastConfirmation = (end: Duration.zero, duration: Duration.zero)
 
     init(_ settings: PostgresSettings, context: any SourceTaskContext) throws(ConnectError) {
         self.settings = settings
@@ -97,7 +101,11 @@ final class PostgresSourceTask: VerifiableSourceTask {
             try session.checkForMissingChangesUnlessLocked(position: &position)
         }
         if let copy { position.snapshots.append(copy) }
-        try readUntilFullOrCut(session)
+        cuts.beginBatch(written: position.endOfEvents, now: context.uptime)
+        if try !(cuts.isWanted && confirmBoundaryIfDue(session)) {
+            try readUntilFullOrCut(session)
+            try confirmBoundaryIfDue(session)
+        }
         session.snapshots.recordProgress(in: &position)
         try session.checkForPromotion(position: &position)
         try confirmStoredPosition()
@@ -105,15 +113,19 @@ final class PostgresSourceTask: VerifiableSourceTask {
     }
 
     private func readUntilFullOrCut(_ session: CaptureSession) throws {
-        cuts.beginBatch(written: position.endOfEvents, now: context.uptime)
         lastRead = context.uptime
         nextSnapshotExport = cuts.isWanted ? nextSnapshotExport ?? lastRead + Self.cutDelayMax : nil
-        if !cuts.isWanted || cuts.isHolding { session.reselector.horizonSnapshot = nil }
+        let isSnapshotAhead =
+            session.reselector.horizonSnapshot?.position ?? .zero > position.commit ?? .zero
+        if cuts.isHolding || !(cuts.isWanted || isSnapshotAhead) {
+            session.reselector.horizonSnapshot = nil
+        }
         guard !cuts.endsBatch(at: boundary, isSettled: false) else {
             try probeServer()
             return try collector.waitWhileHeld()
         }
-        let (reselector, hadSnapshot) = (session.reselector, position.snapshots.isRunning)
+        let reselector = session.reselector
+        let mayCut = !position.snapshots.isRunning && isConfirmationDue
         reselector.snapshot = cuts.requestedSnapshot
         if boundary.map(cuts.awaitsStream) == true {
             try session.stream?.sendStatus(requestsReply: true)
@@ -121,15 +133,39 @@ final class PostgresSourceTask: VerifiableSourceTask {
         try collector.repeatUntilFull(
             step: { try session.processNextRowOrMessage(position: &position, waiting: $0) },
             isUrgent: {
-                let isSettled = !hadSnapshot && !reselector.hasReadLaterValues
+                let isSettled =
+                    mayCut && (cuts.isOverdue || reselector.tablesWithLaterValues.isEmpty)
                 return cuts.endsBatch(at: boundary, isSettled: isSettled) || session.isServerWaiting
             })
-        if exchange(&reselector.hasReadLaterValues, with: false) {
-            reselector.horizonSnapshot = nil
-            reselector.horizonSnapshot = try exportSnapshotIfDue()
-            cuts.setHorizon(
-                try reselector.horizonSnapshot?.position ?? session.catalog.walPosition())
-        }
+        let tables = exchange(&reselector.tablesWithLaterValues, with: [])
+        guard !tables.isEmpty else { return }
+        reselector.horizonSnapshot = nil
+        reselector.horizonSnapshot = try exportSnapshotIfDue()
+        cuts.setHorizon(
+            try reselector.horizonSnapshot?.position ?? session.catalog.walPosition(),
+            of: tables.map(\.description))
+    }
+
+    private var isConfirmationDue: Bool {
+        let factor = cuts.isWanted ? Self.confirmationPauseFactor : Self.checkPauseFactor
+        return cuts.isHolding
+            || context.uptime - lastConfirmation.end
+                >= min(lastConfirmation.duration * factor, idleInterval)
+    }
+
+    /// Looks for the DDL before the current boundary, without which the boundary cannot be a cut. The task does so when
+    /// a sink waits for a cut, and when the stream is idle. Returns true if it has confirmed the boundary.
+    @discardableResult
+    private func confirmBoundaryIfDue(_ session: CaptureSession) throws -> Bool {
+        guard cuts.isWanted || cuts.isHolding || writer.events.records.isEmpty, let boundary,
+            boundary != session.confirmedBoundary, !cuts.awaitsStream(at: boundary),
+            isConfirmationDue
+        else { return false }
+        let start = context.uptime
+        // The catalog check may have found a table that needs a replica identity before its first copy.
+        if try session.confirm(boundary, position: &position) { nextPublicationUpdate = .zero }
+        lastConfirmation = (context.uptime, context.uptime - start)
+        return boundary == session.confirmedBoundary
     }
 
     private func exportSnapshotIfDue() throws -> HorizonSnapshot? {
@@ -218,10 +254,12 @@ final class PostgresSourceTask: VerifiableSourceTask {
     private func finishBatch() -> [SourceRecord] {
         let isOffsetRequested = requester.finishBatch(snapshots: position.snapshots)
         if isOffsetRequested { context.requestCommit() }
-        cuts.finishBatch(at: boundary) {
-            requester.cut(
-                at: $0, time: position.time / 1_000, snapshots: position.snapshots,
-                writer: writer.events)
+        cuts.finishBatch(at: boundary) { [boundary] text in
+            guard let session, boundary == session.confirmedBoundary else { return nil }
+            return requester.cut(
+                at: text, time: position.time / 1_000, snapshots: position.snapshots,
+                writer: writer.events
+            ).map(session.addingDoubtfulTables)
         }
         position.hiddenColumns = hiddenColumns.stored
         let isUrgent =

@@ -39,6 +39,7 @@ final class PostgresTableReader: ConsistentTableReader {
         let events = writer.events
         let offset = try context.offsets(for: [events.partition])[events.partition]
         try events.restoreWriterID(from: offset)
+        settings.common.widenedColumns = try WidenedColumns(offset)
         let hiddenColumns = HiddenColumns(settings.common)
         try hiddenColumns.restore(from: offset)
         catalog = try context.interruption.runCancellable(cancellation) { [cancellation] in
@@ -57,21 +58,6 @@ final class PostgresTableReader: ConsistentTableReader {
         }
         snapshot = opened
         return DatabaseSnapshot(position: opened.position?.description, exportedName: opened.name)
-    }
-
-    func omittedColumns(of name: String) throws(ConnectError) -> [String] {
-        try runCancellable {
-            let (table, catalog) = (try requireTable(name), snapshot?.catalog ?? catalog)
-            let published = try catalog.definition(ofTable: table.id)
-            let query: SQLStatement = """
-                SELECT attname FROM pg_attribute
-                WHERE attrelid = \(Int64(table.id)) AND attnum > 0 AND NOT attisdropped ORDER BY attnum
-                """
-            return try catalog.connection.rows(query, count: 1).compactMap { $0[0].text }.filter {
-                try published[$0] == nil
-                    && settings.common.includesColumn($0, of: table.name, formerPaths: [])
-            }
-        }
     }
 
     func tables() throws(ConnectError) -> [CapturedTableDescription] {

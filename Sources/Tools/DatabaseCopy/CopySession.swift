@@ -63,7 +63,7 @@ struct CopySession {
                     "There is no copy of this database in \(plan.destination.location). Check the destination."
                 )
             }
-            host.output.progress(removed.map { "Removed \($0)." })
+            host.output.progress(removed)
             return ExitCode.success
         }
         return try withLocks { _, identity in
@@ -73,16 +73,16 @@ struct CopySession {
             }
             // Without its state, a later run starts a new copy, even if this removal is interrupted.
             try state.erase()
-            let removed = try removeObjects(from: database) + ["the state in \(state.path)"]
             host.output.progress(
-                removed.map { "Removed \($0)." } + [
-                    "The tables in \(plan.destination.location) stay."
+                try removeObjects(from: database) + [
+                    "Removed the state in \(state.path).",
+                    "The tables in \(plan.destination.location) stay.",
                 ])
             return ExitCode.success
         }
     }
 
-    /// Returns a description of each object that was removed from the database or from the cluster.
+    /// Returns a sentence about each object that was removed from the database or from the cluster.
     private func removeObjects(from database: any CapturedDatabase) throws -> [String] {
         var removed: [String] = []
         try context.retrying(for: Self.slotReleaseTimeout) {
@@ -90,7 +90,7 @@ struct CopySession {
         }
         guard let client = plan.cluster else { return removed }
         let count = try CopyTopics(context, client: client, runtime: host.runtime()).deleteAll()
-        return removed + (count > 0 ? ["\(count) topics"] : [])
+        return removed + (count > 0 ? ["Removed \(count) topics."] : [])
     }
 
     private func withLocks(_ body: (DestinationClaim, StateDirectory.Identity?) throws -> Int32)
@@ -128,7 +128,7 @@ struct CopySession {
             && state.isComplete(hasNode: topics == nil)
         try DatabaseCheck(plan: plan, output: host.output).run(on: database, isNew: !continues)
         if continues, let stored { return try claim.assign(to: stored.id) }
-        // The topics' names derive from the destination's path, which a copy on another machine may also use.
+        // Another machine with the same host name may use the same path, and therefore the same names of topics.
         if stored == nil, claim.stateID == nil, let topic = try topics?.existing().first {
             throw ToolFailure.failed(
                 "The cluster has the topic \(topic) of another copy whose destination has the same path. "
@@ -146,7 +146,10 @@ struct CopySession {
         try claim.assign(to: id)
         try state.erase()
         if let topics { try topics.deleteAll() } else { try EmbeddedNode.format(state) }
-        try state.create(.init(id: id, destination: plan.destination.location, cluster: cluster))
+        try state.create(
+            .init(
+                id: id, destination: plan.destination.location, cluster: cluster,
+                machine: plan.machine))
     }
 
     private func runWorker(
@@ -165,9 +168,9 @@ struct CopySession {
             worker.stop()
             monitor?.showFarewell()
         }
-        monitor = try CopyMonitor(
-            context, worker: worker, topics: CopyTopics(context, client: client, runtime: runtime),
-            output: host.output)
+        let topics = try CopyTopics(context, client: client, runtime: runtime)
+        monitor = try CopyMonitor(context, worker: worker, topics: topics, output: host.output)
+        try topics.removeFormerMembers()
         try worker.add(plan.sinkSettings)
         try worker.add(plan.captureSettings)
         while true {

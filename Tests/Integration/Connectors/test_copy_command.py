@@ -1,6 +1,7 @@
 """Tests `martlet copy` with PostgreSQL and MariaDB. DuckDB reads the copies."""
 
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -10,6 +11,7 @@ import urllib.parse
 
 from support.cluster import PORT_BASE, Cluster, child_processes, run
 from support.connect.databases import PASSWORD, PostgreSQL, eventually
+from support.iceberg.catalogs import PathCatalog
 from support.iceberg.copy_case import MariaDBCopyTestCase, PostgreSQLCopyTestCase
 from support.iceberg.readers import DuckDB, reader
 
@@ -41,6 +43,11 @@ def statements_in(output):
 class Copies:
     """The tests for all databases."""
 
+    def omissions(self):
+        """Returns the state of each table that the published tag omits."""
+        cut = json.loads((self.lake / "martlet-copy.json").read_text())
+        return {each["source"].partition(".")[2]: each["state"] for each in cut["omitted"]}
+
     def test_once_copies_keyed_keyless_and_empty_tables_and_then_their_changes(self):
         self.sql(SHOP)
         output = self.run_copy("--once")
@@ -65,6 +72,8 @@ class Copies:
         self.assertEqual(copy.interrupt(), 0, copy.output)
         self.assertTrue(has_ended(node))
         self.assertEqual(len(self.copied("archive")[1]), 2)
+        self.run_copy("--once")
+        self.assertEqual(self.omissions(), {"archive": "incomplete"})
 
     def test_a_running_copy_reports_an_outage_of_the_database_and_continues_after_it(self):
         self.sql(SHOP)
@@ -89,6 +98,7 @@ class Copies:
             eventually(lambda nodes=nodes: all(map(has_ended, nodes)), "the end of the node")
         self.run_copy("--once")
         self.assert_copied(*TABLES)
+        self.assertNotRegex((self.state / "copy" / "node.log").read_text(), "(?i)member.*expired")
 
     def test_a_state_without_an_offset_causes_a_new_copy(self):
         self.sql(SHOP)
@@ -134,6 +144,78 @@ class Copies:
         self.run_copy(*flags, "--exclude-column", f"{self.schema}.orders.total")
         self.assertEqual(self.copied("orders")[0], ["id", "customer"])
 
+    def test_hidden_columns_stay_hidden_and_verified_after_renames(self):
+        self.sql("""CREATE TABLE people (id int PRIMARY KEY, email varchar(20), pin varchar(20), n int);
+            INSERT INTO people VALUES (1, 'secret', 'secret', 0)""")
+        flags = "--mask-column", "people.email", "--exclude-column", "people.pin"
+        copy = self.follow(*flags)
+        self.sql("ALTER TABLE people RENAME COLUMN email TO mail; INSERT INTO people VALUES (2, 'secret', 'secret', 0)")
+        eventually(lambda: self.copied("people")[0] == ["id", "mail", "n"], lambda: copy.output)
+        self.run_copy("--verify", *flags)
+        self.assertEqual(copy.interrupt(), 0)
+        self.sql("""ALTER TABLE people RENAME COLUMN pin TO code; UPDATE people SET n = 1;
+            ALTER TABLE people RENAME TO users; INSERT INTO users VALUES (3, 'secret', 'secret', 0)""")
+        self.run_copy("--once", *flags)
+        self.run_copy("--verify", *flags)
+        self.assertEqual(self.copied("users")[0], ["id", "mail", "n"])
+        for name in "people", "users":
+            table = PathCatalog(f"{self.lake}/{self.schema}").load(name)
+            for snapshot in table.snapshots():
+                self.assertNotIn("secret", str(reader(DuckDB).rows_of_snapshot(table, snapshot.snapshot_id)))
+
+    def test_generated_columns_follow_their_tables_with_and_without_a_key(self):
+        columns = "n int, twice int GENERATED ALWAYS AS (2 * n) STORED, note varchar(9)"
+        self.sql(f"CREATE TABLE keyed (id int PRIMARY KEY, {columns}); CREATE TABLE keyless (id int, {columns})")
+        copy = self.follow()
+        for change in (
+            f"INSERT INTO {{}} (id, n) SELECT seq, seq FROM {self.numbers(600)}",
+            "UPDATE {0} SET n = n + 1; UPDATE {0} SET id = -id WHERE id < 9; DELETE FROM {0} WHERE id % 3 = 0",
+        ):
+            self.sql(f"{change.format('keyed')}; {change.format('keyless')}")
+            self.wait_until_copied(copy, "keyed", "keyless")
+        self.assertNotIn("Warning", copy.output)
+        self.assertEqual(copy.interrupt(), 0)
+        self.run_copy("--verify")
+
+    def test_a_column_becomes_text_when_its_iceberg_type_cannot_hold_a_value(self):
+        columns = [f"c{number}" for number in range(len(self.ODD_VALUES))]
+        kinds, usual, odd = (list(each) for each in zip(*self.ODD_VALUES, strict=True))
+        definitions = ", ".join(map(" ".join, zip(columns, kinds, strict=True)))
+        for table in "early", "late":
+            self.sql(f"""CREATE TABLE {table} (id int PRIMARY KEY, {definitions});
+                INSERT INTO {table} VALUES (1, {", ".join(usual)})""")
+        self.sql(f"{self.LENIENT} INSERT INTO early VALUES (2, {', '.join(odd)})")
+        copy = self.follow()
+        self.sql(f"{self.LENIENT} INSERT INTO late VALUES (2, {', '.join(odd)})")
+        self.wait_until_copied(copy, "early", "late")
+        copy.wait_for("late.c0 is stored as text")
+        self.assertEqual(copy.interrupt(), 0)
+        self.sql(f"{self.LENIENT} UPDATE late SET id = id + 2")
+        self.run_copy("--once")
+        self.assert_copied("early", "late")
+        self.run_copy("--verify")
+
+    def test_the_longest_non_latin_names_are_copied(self):
+        quoted = self.QUOTE + self.LONG_NAME + self.QUOTE
+        self.sql(f"CREATE TABLE {quoted} (id int PRIMARY KEY); INSERT INTO {quoted} VALUES (1)")
+        self.run_copy("--once")
+        self.assertEqual(self.copied(self.LONG_NAME), (["id"], [["1"]]))
+
+    def test_a_url_can_require_a_verified_certificate(self):
+        server = self.server = self.start_server_with_tls()
+        self.addCleanup(server.stop)
+        server.sql(f"CREATE DATABASE {self.name}")
+        self.sql(SHOP)
+        other = server.make_certificate("other", self.directory)
+        output = self.run_copy("--once", code=1, source=f"{self.url()}?{self.VERIFY_TLS}{other}")
+        self.assertRegex(output, "(?i)certificate")
+        source = f"{self.url()}?{self.VERIFY_TLS}{self.certificate}"
+        for change in "SELECT 1", CHANGES:
+            self.sql(change)
+            self.run_copy("--once", source=source)
+        self.assert_copied(*TABLES)
+        self.run_copy("--verify", source=source)
+
     def test_the_printed_statements_give_a_new_user_all_that_the_copy_needs(self):
         self.sql(f"{SHOP} {self.PARTITIONED}")
         self.user = f"user_{self.name}"
@@ -148,6 +230,14 @@ class Copies:
 
 class WithPostgreSQL(Copies, PostgreSQLCopyTestCase):
     CREATE_USER = "CREATE USER {} PASSWORD 'from-a-file'"
+    QUOTE, LONG_NAME, VERIFY_TLS = '"', "注" * 21, "sslmode=verify-full&sslrootcert="
+    LENIENT = ""
+    ODD_VALUES = [
+        ("numeric(9, 2)", "1.5", "'NaN'"),
+        ("time", "'01:02:03'", "'24:00'"),
+        ("timestamp", "'2020-01-02'", "'-infinity'"),
+        ("int[]", "'{1}'", "'{{1},{2}}'"),
+    ]
     PARTITIONED = """
         CREATE TABLE readings (id int PRIMARY KEY) PARTITION BY RANGE (id);
         CREATE TABLE readings_low PARTITION OF readings FOR VALUES FROM (0) TO (10);
@@ -158,15 +248,90 @@ class WithPostgreSQL(Copies, PostgreSQLCopyTestCase):
         (self.home / ".pgpass").write_text(f"127.0.0.1:*:*:{self.user}:{password}\n")
         (self.home / ".pgpass").chmod(0o600)
 
-    def test_a_partitioned_table_without_a_key_is_copied_again_after_an_update(self):
+    def start_server_with_tls(self):
+        """Returns a server that rejects TCP connections without TLS."""
+        server = PostgreSQL(PORT_BASE + 51)
+        self.certificate = server.make_certificate("server", server.data)
+        pathlib.Path(server.data, "pg_hba.conf").write_text("local all all trust\nhostssl all all all scram-sha-256\n")
+        server.kill()
+        server.settings["ssl"] = "on"
+        server.start()
+        return server
+
+    def identities(self):
+        return dict(self.sql("SELECT relname, relreplident FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p')"))
+
+    def test_a_partitioned_table_without_a_key_follows_its_updates_and_gets_tags(self):
         self.sql(self.PARTITIONED.replace("PRIMARY KEY", ""))
         copy = self.follow()
-        self.sql("UPDATE readings SET id = id + 1")
+        self.sql("UPDATE readings SET id = id + 9")
+        self.wait_until_copied(copy, "readings")
+        self.assertNotIn("copying again", copy.output)
+        self.sql("""CREATE TABLE readings_new PARTITION OF readings FOR VALUES FROM (50) TO (60);
+            INSERT INTO readings VALUES (50), (50); UPDATE readings SET id = id + 1""")
         self.wait_until_copied(copy, "readings")
         self.assertEqual(copy.interrupt(), 0)
-        self.sql("DELETE FROM readings WHERE id = 2")
+        self.sql("DELETE FROM readings WHERE id = 11")
         self.run_copy("--once")
         self.assert_copied("readings")
+        self.assertEqual(self.omissions(), {})
+
+    def test_a_table_whose_updates_cannot_be_published_changes_only_by_copies_and_no_tag_includes_it(self):
+        self.user = f"user_{self.name}"
+        self.sql(f"""CREATE USER {self.user} REPLICATION PASSWORD 'pw';
+            GRANT CREATE ON DATABASE {self.name} TO {self.user}; GRANT CREATE ON SCHEMA public TO {self.user};
+            SET ROLE {self.user}; {SHOP} {self.PARTITIONED.replace("PRIMARY KEY", "")}""")
+        if self.sql("SELECT current_setting('server_version_num')::int >= 180000") == [["t"]]:
+            self.skipTest("PostgreSQL 18 requires the event trigger, with which the table follows")
+        self.environment["PGPASSWORD"] = "pw"
+        copy = self.follow()
+        self.sql("BEGIN; DELETE FROM readings WHERE id = 1; INSERT INTO readings VALUES (2); COMMIT")
+        self.wait_until_copied(copy, "readings")
+        self.run_copy("--verify")
+        self.assertEqual(copy.interrupt(), 0)
+        self.sql("UPDATE readings SET id = id + 1")
+        self.run_copy("--once")
+        self.assert_copied("readings")
+        self.assertEqual(self.omissions(), {"readings": "following"})
+        table = PathCatalog(f"{self.lake}/public").load("readings")
+        counts = {len(reader(DuckDB).rows_of_snapshot(table, each.snapshot_id)) for each in table.snapshots()}
+        self.assertEqual((counts, list(table.refs())), ({2}, ["main"]))
+
+    def test_a_table_follows_although_a_large_column_was_renamed_before_its_update_was_read(self):
+        self.sql("""CREATE TABLE posts (id int PRIMARY KEY, n int, body text);
+            ALTER TABLE posts ALTER body SET STORAGE EXTERNAL; INSERT INTO posts VALUES (1, 0, repeat('x', 4000))""")
+        self.run_copy("--once")
+        self.sql("UPDATE posts SET n = 1; ALTER TABLE posts RENAME body TO content")
+        self.run_copy("--once")
+        self.assert_copied("posts")
+
+    def test_a_table_that_the_sink_has_stopped_gets_a_limited_backlog_and_a_new_copy_after_a_restart(self):
+        self.sql(SHOP)
+        copy = self.follow()
+        data = self.lake / "public" / "orders" / "data"
+        moved = data.rename(self.directory / "moved")
+        data.touch()
+        self.sql(f"INSERT INTO orders (id) SELECT seq + 3 FROM {self.numbers(101_000)}")
+        copy.wait_for("changes are no longer read")
+        self.sql("DELETE FROM orders WHERE id > 9; INSERT INTO refunds VALUES (1, 'late')")
+        self.wait_until_copied(copy, "refunds")
+        self.assertEqual(copy.interrupt(), 0)
+        data.unlink()
+        moved.rename(data)
+        self.run_copy("--once")
+        self.assert_copied(*TABLES)
+
+    def test_remove_restores_the_replica_identities_that_no_other_publication_needs(self):
+        self.sql(f"""{SHOP} {self.PARTITIONED.replace("PRIMARY KEY", "")};
+            CREATE TABLE own (n int); ALTER TABLE own REPLICA IDENTITY FULL; CREATE TABLE shared (n int);
+            CREATE TABLE nothing (n int PRIMARY KEY); ALTER TABLE nothing REPLICA IDENTITY NOTHING""")
+        before = self.identities()
+        self.run_copy("--once")
+        self.assertEqual({name for name, kind in self.identities().items() if kind != "f"}, {"orders", "refunds"})
+        self.sql("CREATE PUBLICATION other FOR TABLE shared")
+        shutil.rmtree(self.state)
+        self.assertIn("run: ALTER TABLE ONLY public.shared REPLICA IDENTITY DEFAULT;", self.run_copy("--remove"))
+        self.assertEqual(self.identities(), before | {"shared": "f"})
 
     def test_different_names_have_different_folders(self):
         folders = {
@@ -310,6 +475,15 @@ class WithPostgreSQL(Copies, PostgreSQLCopyTestCase):
 
 class WithMariaDB(Copies, MariaDBCopyTestCase):
     CREATE_USER = "CREATE USER {} IDENTIFIED BY 'from-a-file'"
+    # The server's own file names allow no more.
+    QUOTE, LONG_NAME, VERIFY_TLS = "`", "注" * 48, "ssl-mode=VERIFY_IDENTITY&ssl-ca="
+    LENIENT = "SET sql_mode = '';"
+    ODD_VALUES = [
+        ("date", "'2020-01-02'", "'2020-00-00'"),
+        ("datetime(3) NOT NULL", "'2020-01-02 03:04:05.6'", "0"),
+        ("timestamp NULL", "'2020-01-02 03:04:05'", "0"),
+        ("time(1)", "'01:02:03'", "'-100:00:00.5'"),
+    ]
     PARTITIONED = """
         CREATE TABLE readings (id int PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2;
         INSERT INTO readings VALUES (1), (2)
@@ -318,9 +492,16 @@ class WithMariaDB(Copies, MariaDBCopyTestCase):
     def write_password_file(self, password):
         (self.home / ".my.cnf").write_text(f'[mysqld]\npassword=other\n[client]\npassword = "{password}"\n')
 
+    def start_server_with_tls(self):
+        """Returns a server that rejects TCP connections without TLS."""
+        self.certificate = self.server.make_certificate("tls", self.server.directory)
+        files = f"--ssl-cert={self.certificate}", f"--ssl-key={self.server.directory}/tls.key"
+        return type(self.server)(PORT_BASE + 51, *files, "--require-secure-transport=ON", binlog=True)
+
     def test_a_cascade_and_a_purged_binlog_cause_new_copies(self):
         self.sql(
-            f"""{SHOP} CREATE TABLE items (id int PRIMARY KEY, parent int REFERENCES orders (id) ON DELETE CASCADE);
+            f"""{SHOP} CREATE TABLE items (id int PRIMARY KEY, parent int,
+                FOREIGN KEY (parent) REFERENCES orders (id) ON DELETE CASCADE);
             INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)"""
         )
         self.run_copy("--once")

@@ -107,6 +107,12 @@ class Verifications:
         self.verify()
         self.verify()
 
+    def test_verify_waits_for_the_copy_that_a_migration_has_just_caused(self):
+        self.sql(SHOP)
+        self.follow()
+        self.sql(f"ALTER TABLE visits {self.RETYPE.format('seconds', 'varchar(10)')}; UPDATE visits SET seconds = 'a'")
+        self.verify()
+
     def test_verify_reads_the_data_files_and_the_delete_files_of_the_copy(self):
         self.sql(f"{SHOP} INSERT INTO orders (id) SELECT seq + 10 FROM {self.numbers(500)}")
         self.run_copy("--once")
@@ -181,14 +187,13 @@ class PostgreSQLVerifications(Verifications, PostgreSQLCopyTestCase):
         ("bit(3)", "'101'", "'100'"),
     ]
 
-    def test_verify_reports_a_stopped_table_and_a_generated_column_that_the_copy_lacks(self):
-        self.sql(f"{SHOP} ALTER TABLE refunds ADD twice int GENERATED ALWAYS AS (2 * id) STORED")
+    def test_verify_reports_a_stopped_table(self):
+        self.sql(SHOP)
         copy = self.follow()
-        self.sql("UPDATE orders SET total = 'NaN' WHERE id = 1")
+        self.sql("CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY)")
         copy.wait_for("stopped")
         output = "\n".join(self.verify(code=1))
-        self.assertRegex(output, "orders: .*\n  The table has the state .* A value is outside the range")
-        self.assertIn("The copy lacks the generated column twice", output)
+        self.assertRegex(output, "scratch: .*\n  The table has the state stopped.* is unlogged")
         self.assertIn("visits: equal", output)
         eventually(
             lambda: (

@@ -274,6 +274,17 @@ class WithPostgreSQL(Transactions, IcebergTestCase):
         for (row,) in self.history("documents"):
             self.assertEqual(int(row["body"].split()[0]), row["step"] - row["step"] % 3)
 
+    def test_no_tag_has_the_rows_from_before_a_migration_beside_later_rows_of_another_table(self):
+        self.sql("CREATE TABLE prices (id int PRIMARY KEY, step int); INSERT INTO prices VALUES (1, 0)")
+        self.start([*TABLES, "prices"])
+        for step in 1, 2, 3:
+            self.sql(f"BEGIN; ALTER TABLE prices ALTER step TYPE int USING {step}; {self.transfer(step)} COMMIT")
+            self.wait_for_tag(
+                lambda cut, step=step: "prices" in self.names(cut["tables"]) and self.assert_consistent(cut) == step
+            )
+        for tag in self.copy_of("prices").refs().keys() & self.copy_of("counter").refs().keys() - {"main"}:
+            self.assertEqual(*(self.rows_at_tag(name, {"tag": tag}) for name in ("prices", "counter")))
+
     def without_cuts(self):
         return {"producer.override.bootstrap.servers": self.cluster.bootstrap}
 

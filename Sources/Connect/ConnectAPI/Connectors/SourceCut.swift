@@ -12,13 +12,20 @@ package struct SourceCut: Hashable, Sendable {
     package var time: Int64
     /// The ID of a verification's request for a tag, if the capture task waits at this position for that request.
     package var requestID: Int64?
-    /// The tables of which a snapshot or a copy has written only some rows, by their qualified names.
+    /// The qualified names of the tables that a sink must not commit here, because their records describe no state that
+    /// the table has had. For example, a copy has written only some rows. `staleTables` may have the reason.
     package var unfinishedTables: [String] = []
     /// The reason why each stale table's records may differ from its rows.
     package var staleTables: [String: String] = [:]
     /// The stale tables that the connector has stopped, so that their records may end inside a transaction.
     package var stoppedTables: [String] = []
     package var ends: [SinkPartition: Int64] = [:]
+
+    /// The reason in `staleTables` for an **unobserved** table, some of whose changes the database does not log. The
+    /// connector notices these changes only later, so the table may differ at any cut.
+    package static var unobservedReason: String {
+        "The database does not publish all changes of the table, so the table may lag behind the tag."
+    }
 
     package var isRequested: Bool { requestID != nil }
 

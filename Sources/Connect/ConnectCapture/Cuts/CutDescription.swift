@@ -14,7 +14,14 @@ extension CheckRequester {
         var cut = SourceCut(position: position, time: isBehind ? time : writer.now)
         cut.staleTables = writer.checks.staleTables
         cut.stoppedTables = writer.stoppedTables.sorted()
-        var unfinished = copies.tablesBeforeFirstCopy()
+        if writer.settings.copiesTables {
+            for name in writer.checks.withState({ $0.tracker.unlistedTables }) {
+                cut.staleTables[name] = "The table was dropped, renamed or excluded, or is new."
+            }
+        }
+        // The task's next request for a copy reports the same error of a pattern.
+        var unfinished: Set<String>
+        do { unfinished = try copies.tablesAwaitingCopy() } catch { return nil }
         for (index, request) in snapshots.enumerated() {
             guard !copies.captured.isEmpty else { return nil }
             let names: [String]
@@ -42,6 +49,15 @@ extension CheckRequester {
             try table >= current ?? table && filter.accepts(name)
         }
         return later.keys + [current?.description].compactMap { $0 }
+    }
+}
+
+extension SourceCut {
+    /// Keeps sinks from committing and tagging these tables at the cut.
+    package mutating func withhold(_ tables: some Collection<String>, because reason: String) {
+        guard !tables.isEmpty else { return }
+        unfinishedTables = Set(unfinishedTables).union(tables).sorted()
+        for name in tables where staleTables[name] == nil { staleTables[name] = reason }
     }
 }
 

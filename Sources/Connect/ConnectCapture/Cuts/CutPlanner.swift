@@ -11,6 +11,7 @@ package protocol LogMark: Comparable, CustomStringConvertible {
 ///
 /// A **boundary** is a position such that the task has written all transactions before it, and no change after it. A
 /// boundary can be a cut only at or after the **horizon**, which is the latest position that any record may reflect.
+/// If only some tables have such later values, and a cut is overdue, the cut withholds these tables instead.
 package struct CutPlanner<Mark: LogMark> {
     /// The transitions are `streaming` → `holding` → `approaching` → `waiting`. A new request can begin at any of
     /// them, and the end of a request returns to `streaming`.
@@ -22,8 +23,17 @@ package struct CutPlanner<Mark: LogMark> {
 
     private static var lease: Duration { .seconds(60) }
 
+    /// The time for which the horizons of single tables may delay the cuts of the other tables.
+    private static var delayMax: Duration { .seconds(10) }
+
     private let exchange: CutExchange
     private var horizon: Mark?
+    /// The horizon of each table whose records may have values from later transactions.
+    private var tableHorizons: [String: Mark] = [:]
+    /// The uptime since which `isWanted` is true.
+    private var wantedSince: Duration?
+    /// True if a cut has been wanted for `delayMax`.
+    package private(set) var isOverdue = false
     private var phase = Phase.streaming
     private var request: CutRequest?
     /// The uptime in microseconds at which the request arrived, which distinguishes requests for the same position.
@@ -49,13 +59,25 @@ package struct CutPlanner<Mark: LogMark> {
 
     /// Returns true if a cut waits for the stream to advance beyond `boundary`.
     package func awaitsStream(at boundary: Mark) -> Bool {
-        if case .approaching = phase { true } else { boundary < horizon ?? boundary }
+        if case .approaching = phase { return true }
+        return boundary < horizon ?? boundary
+            || (!isOverdue && tableHorizons.values.contains { boundary < $0 })
     }
 
-    /// Notes that records may reflect the log up to its current end. An earlier run of the task may have written that
-    /// far, and so may a query that has read a table's current values.
+    /// Notes that records may reflect the log up to its current end, because an earlier run of the task may have
+    /// written that far.
     package mutating func setHorizon(_ end: Mark) {
-        horizon = end
+        (horizon, tableHorizons) = (end, [:])
+        missRequest(before: end)
+    }
+
+    /// Notes that a query has read values of these tables that may reflect the log up to `end`.
+    package mutating func setHorizon(_ end: Mark, of tables: some Sequence<String>) {
+        for table in tables { tableHorizons[table] = end }
+        missRequest(before: end)
+    }
+
+    private mutating func missRequest(before end: Mark) {
         switch phase {
         case .approaching(let target), .waiting(let target): if target < end { enter(.streaming) }
         case .streaming, .holding: break
@@ -73,6 +95,8 @@ package struct CutPlanner<Mark: LogMark> {
             return (state.request, state.requestState == .pending, isRenewed, state.isWanted)
         }
         self.isWanted = isWanted
+        wantedSince = isWanted ? wantedSince ?? now : nil
+        isOverdue = now - (wantedSince ?? now) >= Self.delayMax
         if isRenewed { self.leaseEnd = now + Self.lease }
         if case .approaching = phase, current == request { return }
         guard isNew || current != request else { return }
@@ -81,7 +105,7 @@ package struct CutPlanner<Mark: LogMark> {
             return enter(current == nil ? .streaming : .holding)
         }
         guard let target = Mark(text: text), written ?? target <= target,
-            horizon ?? target <= target
+            horizon ?? target <= target, tableHorizons.values.allSatisfy({ $0 <= target })
         else { return enter(.streaming) }
         // The values that the task reads in the snapshot reflect the log up to the target.
         if current?.snapshot != nil { horizon = target }
@@ -111,7 +135,11 @@ package struct CutPlanner<Mark: LogMark> {
             offer?.requestID = requestID
             enter(phase)
         } else if let boundary, boundary >= horizon ?? boundary {
-            offer = describe(boundary.description)
+            tableHorizons = tableHorizons.filter { boundary < $0.value }
+            if tableHorizons.isEmpty || isOverdue { offer = describe(boundary.description) }
+            offer?.withhold(
+                tableHorizons.keys,
+                because: "The table's latest events may have values from later transactions.")
         }
         exchange.withState { [offer] in $0.offer = offer }
     }

@@ -36,9 +36,29 @@ package final class EventTable {
             valueFields.append(try applyingColumnSettings(to: field))
         }
         try buildSchemas()
+        for field in valueFields
+        where settings.widenedColumns.contains(field.name, ofType: field.type.name, in: name) {
+            warnings.set(
+                "columnWidened", about: "\(name).\(field.name)",
+                "The column \(name).\(field.name) is stored as \(field.schema.kind == .string ? "text" : "a number"), "
+                    + "because it has had a value that Iceberg's type for \(field.type.name) cannot hold."
+            )
+        }
         if settings.copiesTables, topic.utf8.count > SourceTopicName.lengthMax {
             warnings.onTableFailure?(name.description, SourceTopicName.lengthReason)
         }
+    }
+
+    /// With `verification.mode=copy`, widens a column that cannot hold its current value, and throws a retriable error.
+    /// The task then connects again, converts the row anew, and copies the table. Otherwise this method does nothing.
+    package func widenIfPossible(_ field: EventField) throws(ConnectError) {
+        guard settings.copiesTables, warnings.onTableFailure != nil,
+            settings.widenedColumns.insert(field, of: name)
+        else { return }
+        throw ConnectError(
+            .retriable,
+            "A value of \(name).\(field.name) does not fit the column's type, so the table is copied again."
+        )
     }
 
     /// Stops the table, because its next event would be wrong. `EventWriter` then drops it and all later events.

@@ -16,6 +16,8 @@ package final class CaptureSettings {
     private let tables: NameFilter
     package private(set) var keyColumns: [(tables: NamePatterns, columns: NamePatterns)] = []
     package private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
+    /// The widened columns, which the task or the reader restores from the offset.
+    package var widenedColumns = WidenedColumns()
     /// The problems that validation found in the settings. A task starts only if this list is empty.
     package private(set) var problems: [ConfigProblem] = []
 

@@ -42,6 +42,7 @@ package final class CheckRequester {
         (checks, settings, self.warnings) = (writer.checks, writer.settings, warnings)
         self.writer = writer
         copies = TableCopies(writer: writer, warnings: warnings)
+        if settings.copiesTables { settings.widenedColumns = try WidenedColumns(offset) }
         let relevant = settings.config.properties.filter { name, _ in
             !Self.unrelatedSettings.contains { name.hasPrefix($0) }
         }
@@ -185,7 +186,10 @@ package final class CheckRequester {
     /// - Returns: True if the task should commit its source offset now. This is the case when another thread is
     ///   comparing a table with its topic, and is waiting for the commit.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
-        copies.finishBatch(isInitialSnapshot: snapshots.first?.kind == .initial)
+        copies.finishBatch(snapshots: snapshots)
+        for table in exchange(&settings.widenedColumns.tablesToCopy, with: []) {
+            checks.withState { $0.tracker.requestCopy(of: table) }
+        }
         if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
             LossWarnings.clear(warnings, checks: checks)
         }

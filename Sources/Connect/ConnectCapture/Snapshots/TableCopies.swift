@@ -24,18 +24,17 @@ package final class TableCopies {
     private static let pollInterval = Duration.milliseconds(200)
     /// The pause before the task copies a table again by itself, as a multiple of the previous copy's duration.
     private static let pauseFactor = 10
+    /// The shortest pause before the task repeats a copy that has ended early.
+    private static let retryDelay = Duration.seconds(1)
 
     /// False if `snapshot.mode` omits the existing rows, which a copy must then omit too.
     package var readsExistingRows = true
     /// Returns a table and the field `source` of a truncate event, or nil if the table is gone.
     package var describe: (TableName) throws -> (EventTable, Value)? = { _ in nil }
     /// The captured tables, by their qualified names.
-    var captured: [String: TableName] = [:] {
-        didSet { (unlisted, examinedTopics) = ([], []) }
-    }
-    /// The tables that have had events since `captured` was set, but that it lacks. `examinedTopics` has the topics of
-    /// all tables with such events.
-    private var (unlisted, examinedTopics) = (Set<String>(), Set<String>())
+    var captured: [String: TableName] = [:] { didSet { examinedTopics = [] } }
+    /// The topics that have had an event since `captured` was set, and whose table has been looked up in `captured`.
+    private var examinedTopics: Set<String> = []
 
     private let writer: EventWriter
     private let warnings: TaskWarnings
@@ -44,6 +43,8 @@ package final class TableCopies {
     private var inspectedCount = 0
     private var served: Set<SinkSource> = []
     private var running: (table: String, start: Duration)?
+    /// The table of the latest copy, until that copy is complete.
+    private var incompleteTable: String?
     private var pauseEnds: [String: Duration] = [:]
     private var nextPoll = Duration.zero
     /// True if the batch may have rows of the initial snapshot.
@@ -65,7 +66,7 @@ package final class TableCopies {
         nextPoll = now + Self.pollInterval
         if let (table, start) = running.take() {
             pauseEnds = pauseEnds.filter { $0.value > now }
-            pauseEnds[table] = now + (now - start) * Self.pauseFactor
+            pauseEnds[table] = max(pauseEnds[table] ?? now, now + (now - start) * Self.pauseFactor)
         }
         let mode = writer.checks.settings.mode
         let (sources, changed) = writer.checks.withState {
@@ -83,14 +84,13 @@ package final class TableCopies {
             if mode == .copy { $0.tracker.replaceRepairByCopy(of: table) }
         }
         (running, reading, nextPoll) = ((table, now), nil, now)
+        incompleteTable = table
         return SnapshotRequest(.incremental, signal: ["data-collections": [table], "copy": true])
     }
 
     private func canCopy(_ name: String) throws -> Bool {
         guard let table = captured[name], !writer.isStopped(table) else { return false }
-        let omits =
-            try writer.skips(.truncate)
-            || writer.settings.omission(in: table, readsExistingRows: readsExistingRows) != nil
+        let omits = try settingsOmitRows(of: table)
         if omits {
             warnings.set(
                 "tableNotCopied", about: name,
@@ -99,6 +99,26 @@ package final class TableCopies {
                     + "with \"copy\": true.")
         }
         return !omits
+    }
+
+    private func settingsOmitRows(of table: TableName) throws -> Bool {
+        try writer.skips(.truncate)
+            || writer.settings.omission(in: table, readsExistingRows: readsExistingRows) != nil
+    }
+
+    /// Returns the tables that sinks must not commit before their next copy, such as a table that was created again or
+    /// renamed. The events of such a table do not fit its earlier rows.
+    func tablesAwaitingCopy() throws -> Set<String> {
+        guard writer.settings.copiesTables else {
+            return try writer.checks.withState { $0.followedTables.changed }.filter { name in
+                try captured[name].map { try !writer.isStopped($0) && !settingsOmitRows(of: $0) }
+                    ?? false
+            }
+        }
+        let names = writer.checks.withState {
+            $0.tracker.tablesNeedingCopy + $0.tracker.unlistedTables
+        }
+        return Set(names).subtracting(writer.stoppedTables)
     }
 
     // MARK: Headers
@@ -111,6 +131,7 @@ package final class TableCopies {
     /// - Parameter isListed: False if the table was dropped, or if a signal has removed it from the snapshot.
     func willRead(_ request: SnapshotRequest, isListed: Bool) throws {
         inspectRecords()
+        if let name = request.copiedTable { incompleteTable = request.stopped.isEmpty ? name : nil }
         guard isListed, let name = request.copiedTable.flatMap({ captured[$0] }) else {
             return abandon()
         }
@@ -155,6 +176,7 @@ package final class TableCopies {
         warnings.set("tableNotCopied", about: copy.table.name.description, nil)
         let name = copy.table.name.description
         writer.checks.withState { $0.tracker.setUnwritten(name, false) }
+        incompleteTable = nil
         return true
     }
 
@@ -168,7 +190,15 @@ package final class TableCopies {
     /// Forgets a copy whose table is gone. The sink keeps its rows.
     func abandon() { reading = nil }
 
-    func finishBatch(isInitialSnapshot: Bool) {
+    func finishBatch(snapshots: [SnapshotRequest]) {
+        let isInitialSnapshot = snapshots.first?.kind == .initial
+        // A copy that has ended early, for example because its table was renamed, remains due.
+        if !snapshots.contains(where: { $0.copiedTable == incompleteTable }),
+            let name = incompleteTable.take(), writer.settings.copiesTables
+        {
+            writer.checks.withState { $0.tracker.requestCopy(of: name) }
+            pauseEnds[name] = nextPoll + Self.retryDelay
+        }
         inspectRecords()
         inspectedCount = 0
         if writer.settings.copiesTables, wasInitialSnapshot || isInitialSnapshot {
@@ -176,16 +206,6 @@ package final class TableCopies {
         }
         wasInitialSnapshot = isInitialSnapshot
         noteUnlistedTables()
-    }
-
-    /// Returns the tables that await their first copy, such as a renamed table. Their events omit the earlier rows.
-    func tablesBeforeFirstCopy() -> Set<String> {
-        guard writer.settings.copiesTables else { return [] }
-        noteUnlistedTables()
-        let unwritten = writer.checks.withState { [captured] state in
-            captured.keys.filter(state.tracker.isUnwritten)
-        }
-        return unlisted.union(unwritten).subtracting(writer.stoppedTables)
     }
 
     private func noteUnlistedTables() {
@@ -197,7 +217,7 @@ package final class TableCopies {
             guard examinedTopics.insert(topic).inserted, let name = tableName(ofTopic: topic),
                 captured[name] == nil
             else { continue }
-            unlisted.insert(name)
+            writer.checks.withState { $0.tracker.noteEvent(ofUnlistedTable: name) }
         }
     }
 

@@ -91,7 +91,8 @@ package final class BatchCollector {
 
     /// Returns the batch's events, followed by a record that carries only the offset after these events.
     package func takeBatch(endingWith offset: SourceOffset) -> [SourceRecord] {
-        var records: [SourceRecord] = []
+        var (records, offset) = ([SourceRecord](), offset)
+        writer.settings.widenedColumns.store(in: &offset)
         records.reserveCapacity(writer.records.count + 1)
         swap(&records, &writer.records)
         records.append(

@@ -15,7 +15,7 @@ package protocol CapturedDatabase: AnyObject {
     /// Makes the server forget the connector's position. Throws if a task is reading from that position.
     func forgetPosition() throws
 
-    /// Removes the objects that the connector has created, and returns a description of each.
+    /// Removes the objects that the connector has created, and returns a sentence about each.
     func removeObjects() throws -> [String]
 }
 

@@ -1,5 +1,6 @@
 internal import Bytes
 package import ConnectAPI
+internal import ConnectorKit
 internal import IcebergCatalog
 package import IcebergCore
 internal import TextFormats
@@ -15,15 +16,10 @@ struct CutFiles {
     init?(settings: SinkSettings, connector: String, context: any PluginContext) {
         guard let directory = settings.cutsLocation else { return nil }
         io = settings.catalog.makeFileIO(context: context)
-        let name = connector.utf8.map { byte in
-            let character = Character(Unicode.Scalar(byte))
-            let isPlain =
-                byte < 128
-                && (character.isLetter || character.isNumber || "-_.".contains(character))
-            return isPlain
-                ? String(character) : "~" + String(Int(byte) + 256, radix: 16).dropFirst()
+        let name = connector.hexEscaped(with: "~") { scalar, _ in
+            scalar.isASCIILetterOrDigit || "-_.".unicodeScalars.contains(scalar)
         }
-        stem = "\(directory)/martlet-\(name.joined())"
+        stem = "\(directory)/martlet-\(name)"
     }
 
     /// Returns nil if no tag was published yet. Throws an error of the kind `data` if the file is malformed.

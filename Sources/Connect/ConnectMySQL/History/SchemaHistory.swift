@@ -22,12 +22,16 @@ final class SchemaHistory {
         var effects: StatementEffects
     }
 
+    private static let protectedTablesKey = "protected_tables"
+
     private(set) var schema = DatabaseSchema()
 
     private let journal: any TopicJournal
     private let settings: MySQLSettings
     /// The ID of the latest record that was applied to `schema`. The ID 0 means the empty schema.
     private var latestID: Int64? = 0
+    /// The text that `storeProtectedTables` has computed for the record with this ID.
+    private var protectedTables: (id: Int64?, text: String?)?
 
     init(journal: any TopicJournal, settings: MySQLSettings) {
         (self.journal, self.settings) = (journal, settings)
@@ -72,6 +76,28 @@ final class SchemaHistory {
         }
         latestID = chain.isEmpty ? id : nil
         return chain.isEmpty
+    }
+
+    /// Adds the definitions of the tables with a renamed excluded or masked column to an offset, for the readers that
+    /// have no access to the topic.
+    func storeProtectedTables(in offset: inout SourceOffset) {
+        if protectedTables?.id != latestID || latestID == nil {
+            let changes = schema.tables.merging(schema.outdatedTables) { current, _ in current }
+                .filter { $1.columns.contains { !$0.formerPaths.isEmpty } }.sorted {
+                    $0.key < $1.key
+                }
+                .map { TableChange(kind: .create, name: $0, definition: $1).json }
+            protectedTables = (latestID, changes.isEmpty ? nil : JSONValue.array(changes).text())
+        }
+        offset[Self.protectedTablesKey] = protectedTables?.text.map(Value.string)
+    }
+
+    /// Replaces `schema` with the definitions that `storeProtectedTables` has added to an offset.
+    func recoverProtectedTables(from offset: SourceOffset?) throws(ConnectError) {
+        let key = Self.protectedTablesKey
+        guard let changes = try offset?.json(of: key, named: key)?.array else { return }
+        (schema, latestID) = (DatabaseSchema(), nil)
+        schema.apply(StatementEffects(tables: changes.compactMap(TableChange.init)))
     }
 
     /// Returns the schema at a position that Debezium or a user has written, or nil if no record precedes the position.

@@ -81,7 +81,10 @@ final class TableScan {
             )
         }
         conversionCheck =
-            isVerification ? ConversionCheck(table.events) { columns[$0.index].reference } : nil
+            isVerification
+            ? ConversionCheck(table.events) {
+                table.converters[$0.index]?.isWidened == true ? nil : columns[$0.index].reference
+            } : nil
         list += conversionCheck?.expressions ?? []
         lossyIndexes = columns.indices.filter {
             isProvided[$0] && table.converters[$0]?.mayLoseCharacters == true

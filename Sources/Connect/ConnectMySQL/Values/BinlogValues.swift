@@ -52,6 +52,28 @@ struct CalendarValue {
     }
 }
 
+extension CalendarValue {
+    /// Returns the text that the server shows, even for an invalid date.
+    ///
+    /// - Parameter digits: The number of fractional digits of the time, or nil to omit the time.
+    func text(digits: Int?) -> String {
+        "\(padded(year, to: 4))-\(padded(month, to: 2))-\(padded(day, to: 2))"
+            + (digits.map { " " + durationText(microseconds, digits: $0) } ?? "")
+    }
+}
+
+/// Returns the text of a TIME, such as `-838:59:59.5`.
+func durationText(_ microseconds: Int64, digits: Int) -> String {
+    let (hours, rest) = abs(microseconds).quotientAndRemainder(dividingBy: 3_600_000_000)
+    let minutes = SQLDateTime(microseconds: rest).sqlText(
+        hasDate: false, hasTime: true, digits: digits)
+    return (microseconds < 0 ? "-" : "") + padded(hours, to: 2) + minutes.dropFirst(2)
+}
+
+private func padded(_ number: Int64, to width: Int) -> String {
+    String(repeating: "0", count: max(width - String(number).count, 0)) + String(number)
+}
+
 /// Returns the seconds of a time whose hours, minutes and seconds have 10, 6 and 6 bits.
 func seconds(ofPackedTime packed: Int64) -> Int64 {
     (packed >> 12 & 0x3FF) * 3_600 + (packed >> 6 & 63) * 60 + packed & 63

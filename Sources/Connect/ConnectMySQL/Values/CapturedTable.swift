@@ -52,7 +52,9 @@ final class CapturedTable {
                 || settings.common.includesColumn(
                     column.name, of: name, formerPaths: column.formerPaths)
                 ? ColumnConverter(
-                    column, settings: settings, characterSets: environment.characterSets) : nil
+                    column, settings: settings, characterSets: environment.characterSets,
+                    isWidened: settings.common.widenedColumns.contains(
+                        column.name, ofType: column.typeName, in: name)) : nil
         }
         let fields = definition.columns.enumerated().compactMap { index, column in
             converters[index].map {
@@ -204,6 +206,7 @@ final class CapturedTable {
         guard isCaptured, let field = field(at: index),
             isKey || field.redaction?.dependsOnValue != false
         else { return }
+        if [.date, .time, .boolean].contains(alteration) { try events.widenIfPossible(field) }
         func cause() -> String {
             "The column \(name).\(field.name) has \(alteration.rawValue), which its events cannot represent."
         }
@@ -217,6 +220,9 @@ final class CapturedTable {
 
     private func replaceUnrepresentable(at index: Int) throws -> Value {
         guard let field = field(at: index) else { return .null }
+        if [.date, .datetime].contains(definition.columns[index].kind) {
+            try events.widenIfPossible(field)
+        }
         try events.reportUnrepresentable(
             field, "A value is outside the range of the column's schema",
             remedy: "Change the handling mode of the column's type, or exclude the column.")

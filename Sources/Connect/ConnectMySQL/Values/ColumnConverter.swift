@@ -10,6 +10,7 @@ final class ColumnConverter {
     /// column's value.
     enum Alteration: String {
         case date = "a zero date or an invalid date"
+        case time = "a time outside of one day"
         case year = "a year below 100"
         case boolean = "a number other than 0 and 1"
         case unsignedBigint = "a number above the range of a signed BIGINT"
@@ -19,7 +20,7 @@ final class ColumnConverter {
         var remedy: String {
             switch self {
             case .date: "Correct the dates, or exclude the column."
-            case .character: "Correct the values, or exclude the column."
+            case .time, .character: "Correct the values, or exclude the column."
             case .label: "Set binlog_row_metadata=FULL."
             case .year: "Remove the setting enable.time.adjuster."
             case .boolean: "Change the column's type to TINYINT."
@@ -36,6 +37,9 @@ final class ColumnConverter {
     /// set if the labels with a question mark may be inexact.
     var lookUpLabel: ((Int) throws -> String?)?
 
+    /// True if dates and times are text, and if a BOOLEAN is a number (`WidenedColumns`).
+    let isWidened: Bool
+
     private let kind: ColumnKind
     private let isUnsigned: Bool
     private let isOptional: Bool
@@ -49,10 +53,15 @@ final class ColumnConverter {
     private let decimalMode: DecimalMode
     private let binaryMode: BinaryMode
     private let adjustsYears: Bool
+    private let requiresTimeOfDay: Bool
     /// The physical type of `schema`.
     private var target = Schema.Kind.string
 
-    init(_ column: ColumnDefinition, settings: MySQLSettings, characterSets: CharacterSets) {
+    init(
+        _ column: ColumnDefinition, settings: MySQLSettings, characterSets: CharacterSets,
+        isWidened: Bool = false
+    ) {
+        (self.isWidened, requiresTimeOfDay) = (isWidened, settings.common.copiesTables)
         (kind, isUnsigned, isOptional, labels) = (
             column.kind, column.isUnsigned, column.isOptional, column.labels
         )
@@ -76,6 +85,7 @@ final class ColumnConverter {
     private func requiredSchema(of column: ColumnDefinition, settings: MySQLSettings) -> Schema {
         let allowed = labels.map { $0.flatMap { $0 == "," ? ["\\", $0] : [$0] } }.map { String($0) }
             .joined(separator: ",")
+        if isWidened { return kind == .boolean ? .int16 : .string }
         switch kind {
         case .integer(let bytes):
             if bytes == 8, isUnsigned, settings.unsignedBigintMode == .precise {
@@ -279,6 +289,9 @@ final class ColumnConverter {
 
     /// Converts a DATE or a DATETIME. As in Debezium, a zero date is null, or 1970-01-01 in a NOT NULL column.
     private func value(of calendar: CalendarValue) -> Value? {
+        guard !isWidened else {
+            return .string(calendar.text(digits: kind == .date ? nil : length))
+        }
         if adjustsYears, calendar.year < 100 { alteration = .year }
         if !calendar.isValidDay { alteration = .date }
         if calendar.isZero, isOptional { return .null }
@@ -292,13 +305,22 @@ final class ColumnConverter {
 
     /// Converts a TIMESTAMP from microseconds since 1970. The value 0 is the zero date.
     private func value(ofInstant microseconds: Int64) -> Value {
+        guard !isWidened else {
+            return .string(
+                microseconds == 0
+                    ? CalendarValue(year: 0, month: 0, day: 0).text(digits: length)
+                    : SQLDateTime(microseconds: microseconds).sqlText(
+                        hasDate: true, hasTime: true, digits: length))
+        }
         if microseconds == 0 { alteration = .date }
         if microseconds == 0, isOptional { return .null }
         return TemporalFormat.isoValue(of: SQLDateTime(microseconds: microseconds), digits: length)
     }
 
     private func value(ofDuration microseconds: Int64) -> Value? {
+        guard !isWidened else { return .string(durationText(microseconds, digits: length)) }
         let isTimeOfDay = (0..<SQLDateTime.microsecondsPerDay).contains(microseconds)
+        if !isTimeOfDay, requiresTimeOfDay { alteration = .time }
         guard isTimeOfDay || temporal == .microseconds || temporal == .nanoseconds else {
             return nil
         }

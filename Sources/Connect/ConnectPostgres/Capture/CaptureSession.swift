@@ -10,6 +10,9 @@ final class CaptureSession {
     /// The SQLSTATE with which a standby rejects logical decoding before PostgreSQL 16.
     private static let featureNotSupportedState = "0A000"
 
+    /// The limit on the wait until queries see the streamed transactions. A commit may be waiting for a standby.
+    private static let visibilityTimeout = Duration.seconds(1)
+
     let catalog: PostgresCatalog
     let publications: PublicationManager
     let snapshots: SnapshotCoordinator<PostgresSnapshots>
@@ -18,6 +21,8 @@ final class CaptureSession {
     var stream: PostgresReplicationStream? { reader?.stream }
     /// True if the server has requested a status update, for example because the server is waiting to shut down.
     var isServerWaiting = false
+    /// The latest boundary for which `confirm` has looked for all earlier DDL.
+    private(set) var confirmedBoundary: LSN?
 
     private let settings: PostgresSettings
     private let context: any TaskContext
@@ -32,6 +37,9 @@ final class CaptureSession {
     private var replay: WALReplayCheck?
     /// True if the server was a standby at the last check. Only a standby can change its timeline while streaming.
     private var isStandby = false
+    private var watch = CatalogWatch()
+    /// The tables of which the publications omit some changes (`SourceCut.unobservedReason`).
+    private var unobservedTables: [String] = []
 
     init(
         writer: PostgresEventWriter, checks: CheckRequester, context: any TaskContext,
@@ -60,8 +68,16 @@ final class CaptureSession {
                         + "and masked columns cannot be identified.",
                     remedy: "Check the consumers that keep a copy of the table.")
             }
-            return try catalog.capturedTable(
-                relation, definition: catalog.definition(ofTable: relation.id))
+            let definition = try catalog.definition(ofTable: relation.id)
+            var generated = relation
+            generated.columns = definition.columns.filter(\.isUnpublished).map(\.column)
+                .filter { column in !relation.columns.contains { $0.name == column.name } }
+            if !generated.columns.isEmpty {
+                try hiddenColumns.annotate(&generated, catalog: catalog)
+                relation.columns += generated.columns
+                relation.unpublishedCount = generated.columns.count
+            }
+            return try catalog.capturedTable(relation, definition: definition)
         }
         snapshots = SnapshotCoordinator(
             PostgresSnapshots(
@@ -120,6 +136,7 @@ final class CaptureSession {
 
     /// Checks for conditions under which the stream silently omits changes, and updates the task's warnings.
     func checkForMissingChanges(position: inout CapturePosition) throws {
+        let versions = try CatalogWatch.readVersions(on: catalog.connection)
         let coverage = try PublicationCoverage(catalog)
         let stopped = tableChecks.withState { $0.tracker.stoppedTables }
         try PublicationCheck(catalog: catalog, coverage: coverage, stoppedTables: stopped)
@@ -134,8 +151,47 @@ final class CaptureSession {
         ).read()
         decoder.capturedNames = Dictionary(tables.map { ($0.table.id, $0.table.name) }) { $1 }
         try updateChecks(to: tables, existing: coverage.tables.map(\.name), position: &position)
+        let unobserved = tables.map(\.table).filter {
+            coverage.insertOnly.contains($0.name) || !coverage.isStreamed($0)
+        }
+        unobservedTables = unobserved.map(\.name.description).filter { $0 != settings.signalTable }
+        decoder.unobservedIDs = settings.copiesTables ? Set(unobserved.map(\.id)) : []
+        watch.didCheck(versions)
         try ReplicationSetup(catalog: catalog).checkActiveSlot()
         if isStandby, stream != nil { try updateTimeline(of: &position) }
+    }
+
+    /// Makes the tracker account for all DDL before a boundary, and then sets `confirmedBoundary`. Returns true if that
+    /// has needed a check of the catalog.
+    func confirm(_ boundary: LSN, position: inout CapturePosition) throws -> Bool {
+        guard stream != nil else {
+            confirmedBoundary = boundary
+            return false
+        }
+        // A streamed transaction may also have run DDL.
+        let deadline = context.uptime + Self.visibilityTimeout
+        while try !snapshots.source.isStreamVisible() {
+            guard context.uptime < deadline else { return false }
+            try context.sleep(for: .milliseconds(5))
+        }
+        let needsCheck = watch.observe(try CatalogWatch.readVersions(on: catalog.connection))
+        if needsCheck { try checkForMissingChangesUnlessLocked(position: &position) }
+        confirmedBoundary = boundary
+        return needsCheck
+    }
+
+    /// Returns a cut that also names the tables for which the tracker may be outdated.
+    func addingDoubtfulTables(to cut: SourceCut) -> SourceCut {
+        var cut = cut
+        cut.withhold(
+            watch.uncheckedTables.filter { name in
+                tableChecks.withState { $0.tracker.contains(name) }
+            },
+            because: "DDL has changed the table, and a lock delays the check of the catalog.")
+        for name in unobservedTables where !cut.stoppedTables.contains(name) {
+            cut.staleTables[name] = SourceCut.unobservedReason
+        }
+        return cut
     }
 
     /// Passes the fingerprints to the tracker, and requests the repair of the tables whose rows DDL may have changed.
@@ -197,6 +253,7 @@ final class CaptureSession {
             where error.sqlState == PostgresCatalog.lockNotAvailableState
         {
             context.log.info("completenessCheckPostponed", ["error": error])
+            watch.checkWasPostponed()
         }
         try catalog.connection.executeScript("RESET lock_timeout")
     }

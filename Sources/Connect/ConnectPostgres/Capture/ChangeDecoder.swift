@@ -24,6 +24,8 @@ final class ChangeDecoder {
 
     /// The names that the captured tables had at the last check of the catalog, by OID.
     var capturedNames: [UInt32: TableName] = [:]
+    /// The OIDs of the tables that only copies may write, because the stream has only some of their changes.
+    var unobservedIDs: Set<UInt32> = []
     /// The LSN at which the previous transaction ended.
     var previousCommit: LSN?
 
@@ -151,7 +153,9 @@ final class ChangeDecoder {
             let table = try requireTable(message.readUInt32())
             guard table.captured != nil || table.isSignalTable else { break }
             let hasOld = try readTuples(&message, hasNew: type != "D")
-            if let captured = table.captured, !writer.events.isStopped(captured.name) {
+            if let captured = table.captured, !writer.events.isStopped(captured.name),
+                !requestsCopyInsteadOfEvent(captured)
+            {
                 try writeRowChange(type, in: captured, bytes: message.bytes, hasOld: hasOld)
             }
             if table.isSignalTable, type == "I", isNew {
@@ -163,7 +167,9 @@ final class ChangeDecoder {
             let count = try message.readUInt32()
             _ = try message.readByte()
             for _ in 0..<count {
-                if let table = try requireTable(message.readUInt32()).captured {
+                if let table = try requireTable(message.readUInt32()).captured,
+                    !requestsCopyInsteadOfEvent(table)
+                {
                     writer.events.writeTruncation(of: table.events, origin: origin(in: table))
                 }
             }
@@ -180,6 +186,18 @@ final class ChangeDecoder {
         } else {
             writer.events.records.removeSubrange(firstRecord...)
         }
+    }
+
+    /// Returns true, and makes a copy due, if events cannot follow a table. Such a table changes only by copies, so
+    /// that no sink shows a part of a transaction.
+    private func requestsCopyInsteadOfEvent(_ table: CapturedTable) -> Bool {
+        guard table.lacksGeneratedValues || unobservedIDs.contains(table.relation.id) else {
+            return false
+        }
+        writer.events.checks.requestRepair(
+            of: table.name.description, for: .deletedRows,
+            because: "The stream cannot describe a change of the table")
+        return true
     }
 
     private func execute(signal: [String], position: inout CapturePosition) {
@@ -215,6 +233,10 @@ final class ChangeDecoder {
         _ type: Unicode.Scalar, in table: CapturedTable, bytes: [UInt8], hasOld: Bool
     ) throws {
         guard type != "U" || !writer.events.skips(.update) else { return }
+        if table.relation.unpublishedCount > 0 {
+            if hasOld { table.appendUnpublishedCells(to: &old, isOld: true) }
+            if type != "D" { table.appendUnpublishedCells(to: &new, isOld: false) }
+        }
         let before = hasOld ? try table.row(old, in: bytes, isOld: true) : nil
         if type != "I", !table.identityContainsKey {
             try table.stopForWrongKey(because: "the replica identity lacks a column of the key")
@@ -227,7 +249,7 @@ final class ChangeDecoder {
         var bytes = bytes
         // Unless the replica identity is FULL, an update has an old row only if the update changes the key.
         let isSuperseded =
-            try type == "U"
+            try (type == "U" || table.relation.unpublishedCount > 0)
             && !reselectUnchangedValues(in: table, bytes: &bytes, changesKey: hasOld)
         guard !isSuperseded || settings.allowsPlaceholders else {
             return omitUpdate(of: table, before: before)
@@ -268,6 +290,7 @@ final class ChangeDecoder {
             writer.events.writeChange(
                 .delete, to: table.events, rows: (before, nil), origin: origin(in: table))
         }
+        guard !settings.copiesTables else { return }
         warnings.set(
             "updatesOmitted", about: table.name.description,
             "An update of \(table.name) has no event, because its row was deleted before the connector could "
@@ -296,6 +319,12 @@ final class ChangeDecoder {
                 bytes += (value.text ?? "").utf8
                 new.cells[index] = value == .null ? .null : .text(start..<bytes.count)
             }
+        case .unavailable(let cause) where settings.copiesTables:
+            // The usual cause is a later migration of the column.
+            writer.events.checks.recordLostEvents(
+                in: table.name.description,
+                because: "A query for a row's values has failed (\(cause))")
+            return false
         case .tableDropped where !settings.allowsPlaceholders: return false
         case .invisible where !settings.allowsPlaceholders:
             throw ConnectError(

@@ -1,8 +1,10 @@
 internal import ConnectAPI
+internal import ConnectCapture
 internal import SQLClient
 
 /// A reader that queries a table for unchanged TOAST values, which the WAL of an update omits (docs/design/capture.md).
 ///
+/// With `verification.mode=copy`, the reader also reads the generated values that the stream omits.
 /// The table may already have newer values. In that case, a later event in the stream has those newer values too.
 /// If further updates of the table have arrived, one query also reads their rows.
 final class ColumnReselector {
@@ -20,6 +22,16 @@ final class ColumnReselector {
     }
 
     private typealias Update = (lsn: LSN, transactionID: UInt32, key: Key)
+
+    /// The identity of a change. The inserts of one COPY statement can share an LSN.
+    private struct ChangeID: Hashable {
+        let lsn: LSN
+        let key: [[UInt8]]
+
+        init(_ lsn: LSN, _ key: Key) {
+            (self.lsn, self.key) = (lsn, key.map { Array($0.value.utf8) })
+        }
+    }
 
     private struct Source {
         let name: String
@@ -50,8 +62,9 @@ final class ColumnReselector {
     var snapshot: String?
     /// The task's own snapshot, which applies if `snapshot` is nil.
     var horizonSnapshot: HorizonSnapshot?
-    /// True after a query outside these snapshots has found a row that a later transaction may have changed or deleted.
-    var hasReadLaterValues = false
+    /// The tables in which a query outside these snapshots has found a row that a later transaction may have changed or
+    /// deleted.
+    var tablesWithLaterValues: Set<TableName> = []
 
     private let catalog: PostgresCatalog
     private let context: any TaskContext
@@ -62,9 +75,9 @@ final class ColumnReselector {
     private var visibility: SnapshotVisibility?
     /// The last known name of each table, by OID.
     private var relations: [UInt32: Source] = [:]
-    /// The values for the updates that the last batches have covered, by the update's LSN. The array is empty if the
-    /// update needs its own query.
-    private var batched: [LSN: [SQLValue]] = [:]
+    /// The values for the updates that the last batches have covered, by update. The array is empty if the update
+    /// needs its own query.
+    private var batched: [ChangeID: [SQLValue]] = [:]
 
     private var connection: PostgresConnection { catalog.connection }
 
@@ -80,7 +93,8 @@ final class ColumnReselector {
     ) throws -> Outcome {
         guard try waitUntilVisible(change.transactionID) else { return .invisible }
         let (id, columns) = (table.relation.id, indexes.map { table.relation.columns[$0].name })
-        if batched[change.lsn] == nil, let source = relations[id], !identity.isEmpty,
+        let changeID = ChangeID(change.lsn, identity)
+        if batched[changeID] == nil, let source = relations[id], !identity.isEmpty,
             snapshot == nil
         {
             let later = try laterUpdates(of: table, lacking: indexes, after: change.transactionID)
@@ -93,14 +107,14 @@ final class ColumnReselector {
                     }
                 }
             } else if !later.isEmpty, try readBatch(columns, from: source, id: id, for: updates) {
-                hasReadLaterValues = true
+                tablesWithLaterValues.insert(table.name)
             }
         }
-        if let values = batched.removeValue(forKey: change.lsn), !values.isEmpty {
+        if let values = batched.removeValue(forKey: changeID), values.count == columns.count {
             return .values(values)
         }
         func read(from source: Source) throws -> Outcome {
-            try inSnapshot(containing: change.transactionID) {
+            try inSnapshot(containing: change.transactionID, reading: table.name) {
                 try query(columns, from: source, id: id, identity: identity)
             }
         }
@@ -124,9 +138,9 @@ final class ColumnReselector {
 
     /// Runs a query in the exported snapshot if that snapshot still exists and has the transaction, and otherwise
     /// outside it. Removes the writer's ID from the values.
-    private func inSnapshot(containing transactionID: UInt32, _ query: () throws -> Outcome) throws
-        -> Outcome
-    {
+    private func inSnapshot(
+        containing transactionID: UInt32, reading table: TableName, _ query: () throws -> Outcome
+    ) throws -> Outcome {
         var earlier: Outcome?
         if let name = snapshot ?? horizonSnapshot?.name {
             try importing(name) {
@@ -141,10 +155,10 @@ final class ColumnReselector {
         let outcome = try query()
         if case .rowDeleted = earlier, case .rowDeleted = outcome { return outcome }
         guard case .values(let row) = outcome else {
-            hasReadLaterValues = true
+            tablesWithLaterValues.insert(table)
             return outcome
         }
-        if Self.mayBeNewer(row, than: transactionID) { hasReadLaterValues = true }
+        if Self.mayBeNewer(row, than: transactionID) { tablesWithLaterValues.insert(table) }
         return .values(row.dropLast())
     }
 
@@ -166,7 +180,7 @@ final class ColumnReselector {
         row.last?.text != String(transactionID)
     }
 
-    /// Returns the received updates of a table that keep their key, lack the same columns, and are visible to queries.
+    /// Returns the received inserts and updates of a table that lack the same columns, and are visible to queries.
     private func laterUpdates(of table: CapturedTable, lacking indexes: [Int], after first: UInt32)
         throws -> [Update]
     {
@@ -179,10 +193,16 @@ final class ColumnReselector {
                 _ = try (message.readLSN(), message.readTimestamp())
                 transactionID = try message.readUInt32()
                 guard try isVisible(transactionID) else { return updates }
-            case "U":
-                guard try message.readUInt32() == table.relation.id, try message.readByte() == "N"
-                else { continue }
+            case "I", "U":
+                guard try message.readUInt32() == table.relation.id else { continue }
+                if try message.readByte() != "N" {
+                    // The decoder takes unchanged values from the old row, so only generated values need a query.
+                    try message.read(into: &tuple)
+                    guard table.relation.unpublishedCount > 0, try message.readByte() == "N"
+                    else { continue }
+                }
                 try message.read(into: &tuple)
+                table.appendUnpublishedCells(to: &tuple, isOld: false)
                 if table.unchangedToastIndexes(in: tuple, changesKey: false) == indexes {
                     updates.append((lsn, transactionID, table.lookupKey(of: tuple, in: bytes)))
                 }
@@ -214,7 +234,7 @@ final class ColumnReselector {
             }
         }
         query.append(sql: ")) LIMIT \(complete.count + 1)")
-        for update in updates { batched[update.lsn] = [] }
+        for update in updates { batched[ChangeID(update.lsn, update.key)] = [] }
         let rows: [[SQLValue]]
         do { rows = try connection.rows(query, count: names.count + columns.count + 1) } catch let
             error
@@ -228,9 +248,9 @@ final class ColumnReselector {
             $0.prefix(names.count).map { Array(($0.text ?? "").utf8) }
         }
         for update in complete {
-            guard let found = byKey[update.key.map { Array($0.value.utf8) }], found.count == 1
-            else { continue }
-            batched[update.lsn] = Array(found[0].dropFirst(names.count).dropLast())
+            let changeID = ChangeID(update.lsn, update.key)
+            guard let found = byKey[changeID.key], found.count == 1 else { continue }
+            batched[changeID] = Array(found[0].dropFirst(names.count).dropLast())
             if Self.mayBeNewer(found[0], than: update.transactionID) { hasNewerRows = true }
         }
         return hasNewerRows

@@ -48,8 +48,9 @@ final class InsertOnlyTables {
                 // The statistics lag by some seconds, and a crash resets them, so they prove nothing about the time
                 // before this session.
                 guard count != known || (isFirstCheck && counts != nil) else { continue }
-                let name = table.name.description
-                writer?.checks.withState { $0.tracker.requestCopy(of: name) }
+                writer?.checks.requestRepair(
+                    of: table.name.description, for: .deletedRows,
+                    because: "Rows of the table may have been updated or deleted")
             } else if count > 0, count != known {
                 try stop(table, because: "Rows of \(table.name) were updated or deleted")
             }

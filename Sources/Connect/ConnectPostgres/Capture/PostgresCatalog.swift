@@ -137,11 +137,12 @@ final class PostgresCatalog {
     func definition(ofTable id: UInt32) throws -> TableDefinition {
         let columns: SQLStatement = """
             SELECT attname, atttypid, atttypmod, attnotnull,
-                CASE WHEN attgenerated = '' THEN pg_get_expr(adbin, adrelid) END, attndims > 1
-            FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+                CASE WHEN attgenerated = '' THEN pg_get_expr(adbin, adrelid) END, attndims > 1, is_published
+            FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum,
+                LATERAL (SELECT attgenerated = '' OR attgenerated::text = (SELECT to_jsonb(p) ->> 'pubgencols'
+                    FROM pg_publication p WHERE pubname = \(settings.publications.main))) g(is_published)
             WHERE attrelid = \(Int64(id)) AND attnum > 0 AND NOT attisdropped
-                AND (attgenerated = '' OR attgenerated::text = (SELECT to_jsonb(p) ->> 'pubgencols'
-                    FROM pg_publication p WHERE pubname = \(settings.publications.main)))
+                \(sql: settings.copiesTables ? "" : "AND is_published")
             ORDER BY attnum
             """
         // A key with NULL would stop the table, whereas a sink with copies can follow a table without a key.
@@ -161,13 +162,13 @@ final class PostgresCatalog {
             """
         let keyRows = try connection.rows(key, count: 2)
         return try TableDefinition(
-            columns: connection.rows(columns, count: 6).map { row in
+            columns: connection.rows(columns, count: 7).map { row in
                 let column = Relation.Column(
                     name: row[0].text ?? "", typeID: row[1].objectID,
                     typeModifier: Int32(clamping: row[2].integer ?? -1))
                 return TableDefinition.Column(
                     column: column, isRequired: row[3].isTrue, defaultExpression: row[4].text,
-                    isMultidimensional: row[5].isTrue)
+                    isMultidimensional: row[5].isTrue, isUnpublished: !row[6].isTrue)
             },
             key: keyRows.compactMap { $0[0].text },
             isKeyDeferrable: keyRows.first?[1].isTrue ?? false)

@@ -188,6 +188,7 @@ struct PublicationCheck {
             JOIN pg_namespace n ON nspname = schemaname
             JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
             LEFT JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+                AND (attgenerated = '' OR \(sql: "\(!settings.copiesTables)"))
                 AND (attgenerated <> '' AND \(sql: "\(omitsGenerated)")
                     OR NOT jsonb_exists(details -> 'attnames', attname))
             ORDER BY 1, 2, attnum

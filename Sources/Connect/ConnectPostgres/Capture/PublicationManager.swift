@@ -214,14 +214,14 @@ final class PublicationManager {
         if isGuarded == true { try trigger.warn(ifNeededFor: []) }
         let lacksTrigger = isGuarded == false && settings[Keys.publicationMode] == nil
         let scope: PublicationMembers.Scope = lacksTrigger ? .allWithoutRoots : .all
-        // The inserts alone would show parts of transactions until the next copy.
-        if settings.copiesTables, connection.isFullIdentitySafe {
-            try members.setFullIdentities(ofInsertOnlyTables: true)
+        // A table without a replica identity needs a new copy after each change.
+        if settings.copiesTables, connection.isFullIdentitySafe || isGuarded == true {
+            try members.setFullIdentities(of: .insertOnly(withPartitions: isGuarded == true))
         }
         if try members.update(names.main, viaRoot: main.isViaRoot, scope: scope) {
             isChanged = true
         }
-        if lacksTrigger, connection.isFullIdentitySafe { try members.setFullIdentities() }
+        if lacksTrigger, connection.isFullIdentitySafe { try members.setFullIdentities(of: .main) }
         return isChanged
     }
 

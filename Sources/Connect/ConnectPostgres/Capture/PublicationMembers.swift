@@ -22,10 +22,19 @@ final class PublicationMembers {
         var permitsRemovals: Bool { self == .all || self == .allWithoutRoots }
     }
 
+    /// The tables that get REPLICA IDENTITY FULL.
+    enum IdentityTargets: Equatable {
+        /// The tables of the main publication, which then stay writable after they have lost their key.
+        case main
+        /// The tables of the insert publication, which can then move to the main publication. The root of partitions
+        /// may move only if the event trigger exists.
+        case insertOnly(withPartitions: Bool)
+    }
+
     /// The number of tables whose locks one update fails to get, before it leaves the other tables to the next update.
     private static let failuresMax = 5
     /// The statement that limits the wait for a lock behind which the table's writers queue.
-    private static let briefWait = "SET LOCAL lock_timeout = '100ms'"
+    static let briefWait = "SET LOCAL lock_timeout = '100ms'"
 
     private let catalog: PostgresCatalog
     private let writer: EventWriter?
@@ -128,26 +137,31 @@ final class PublicationMembers {
         return Set(roots.map(\.id))
     }
 
-    /// Sets REPLICA IDENTITY FULL on the tables of the main publication, so that they stay writable after they have
-    /// lost their key. This method skips a table that a publication lists with selected columns, because PostgreSQL
-    /// rejects updates unless such a column list covers the replica identity.
-    ///
-    /// - Parameter ofInsertOnlyTables: True for the tables of the insert publication instead, which can then move to
-    ///   the main publication. Partitions are omitted, because their root could move only with the event trigger.
-    func setFullIdentities(ofInsertOnlyTables: Bool = false) throws {
-        let publication = ofInsertOnlyTables ? inserts : settings.publications.main
+    /// Sets REPLICA IDENTITY FULL on tables. This method skips a table that a publication lists with selected columns,
+    /// because PostgreSQL rejects updates unless such a column list covers the replica identity. It also skips a table
+    /// with a virtual column, whose identity would not be usable.
+    func setFullIdentities(of targets: IdentityTargets) throws {
+        let publication = targets == .main ? settings.publications.main : inserts
+        let kinds =
+            switch targets {
+            case .main: "relkind = 'r'"
+            case .insertOnly(withPartitions: true): "relkind IN ('r', 'p')"
+            case .insertOnly(withPartitions: false): "relkind = 'r' AND NOT relispartition"
+            }
         let query: SQLStatement = """
-            SELECT c.oid, nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace,
+            SELECT c.oid, nspname, relname, \(sql: FormerIdentities.identitySQL)
+            FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace,
                 LATERAL (SELECT bool_or(pubname = \(publication)) AS is_listed,
                         bool_or((pubupdate OR pubdelete) AND to_jsonb(r) ->> 'prattrs' IS NOT NULL) AS has_columns
                     FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
                     WHERE prrelid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid)) l
-            WHERE relkind = 'r' AND c.oid >= 16384 AND relreplident <> 'f' AND pg_has_role(relowner, 'USAGE')
-                AND is_listed AND NOT has_columns \(sql: ofInsertOnlyTables ? "AND NOT relispartition" : "")
+            WHERE \(sql: kinds) AND c.oid >= 16384 AND relreplident <> 'f' AND pg_has_role(relowner, 'USAGE')
+                AND is_listed AND NOT has_columns
+                AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated = 'v')
             ORDER BY 1
             """
         var failures = 0
-        for row in try connection.rows(query, count: 3) where failures < Self.failuresMax {
+        for row in try connection.rows(query, count: 4) where failures < Self.failuresMax {
             let name = TableName(schema: row[1].text ?? "", table: row[2].text ?? "")
             guard
                 try !settings.replicaIdentities.contains(where: {
@@ -155,9 +169,12 @@ final class PublicationMembers {
                 }),
                 identityBackoff.isDue(row[0].objectID)
             else { continue }
-            let error = try attempt([
-                Self.briefWait, "ALTER TABLE ONLY \(name.sql) REPLICA IDENTITY FULL",
-            ])
+            var statements = [Self.briefWait, "ALTER TABLE ONLY \(name.sql) REPLICA IDENTITY FULL"]
+            if settings.copiesTables {
+                statements.append(
+                    try FormerIdentities(catalog: catalog).statement(recording: row[3].text ?? ""))
+            }
+            let error = try attempt(statements)
             identityBackoff.record(row[0].objectID, hasFailed: error != nil)
             if error != nil { failures += 1 }
         }

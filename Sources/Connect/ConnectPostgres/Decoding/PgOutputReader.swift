@@ -23,6 +23,8 @@ struct Relation: Equatable {
     /// True if the replica identity is the primary key.
     var hasDefaultIdentity = false
     var columns: [Column]
+    /// The number of generated columns at the end of `columns` that the stream's tuples lack.
+    var unpublishedCount = 0
 }
 
 /// A reader of the fields of one pgoutput message (PostgreSQL manual, "Logical Replication Message Formats").

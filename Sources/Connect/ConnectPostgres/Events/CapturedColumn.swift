@@ -8,9 +8,11 @@ struct TableDefinition {
         var isRequired: Bool
         var defaultExpression: String?
         var isMultidimensional = false
+        /// True for a generated column that the publication omits.
+        var isUnpublished = false
     }
 
-    /// The columns, except for the generated columns that the publication omits.
+    /// The columns. The list has the unpublished columns only with `verification.mode=copy`.
     var columns: [Column] = []
     /// The primary key's columns. A table without a primary key uses its replica identity or another unique index.
     var key: [String] = []

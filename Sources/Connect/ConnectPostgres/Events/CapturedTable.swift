@@ -17,6 +17,9 @@ final class CapturedTable {
     /// The last transaction that has inserted a row. It is recorded only if the key is deferrable.
     var lastInsertingTransaction: UInt32?
 
+    /// True if events need generated values that the stream lacks, and that no query can find by the row's key.
+    private(set) var lacksGeneratedValues = false
+
     var name: TableName { relation.name }
 
     /// The column for each cell of a tuple, or nil if events omit the column.
@@ -54,9 +57,13 @@ final class CapturedTable {
         where try column.isIncluded(in: name, settings.common) || key.contains(column.name) {
             let known =
                 definition[column.name] ?? TableDefinition.Column(column: column, isRequired: false)
-            let mapping = mapper.map(
-                types[index], modifier: column.typeModifier,
-                isMultidimensional: known.isMultidimensional)
+            let mapping: TypeMapper.Mapping? =
+                settings.common.widenedColumns.contains(
+                    column.name, ofType: types[index].name, in: name)
+                ? (.string, .string)
+                : mapper.map(
+                    types[index], modifier: column.typeModifier,
+                    isMultidimensional: known.isMultidimensional)
             guard let mapping else {
                 warnings.set(
                     "columnOmitted", about: "\(name).\(column.name)",
@@ -78,6 +85,7 @@ final class CapturedTable {
             name, fields: fields, key: key, sourceSchema: EventSchemas.source,
             environment: (settings.common, warnings))
         try selectReselectedColumns(settings)
+        selectUnpublishedColumns(key: key, definition: definition)
         warnOfAmbiguousKey(key, definition: definition)
         warnOfIncompleteKey(key, definition: definition)
     }
@@ -90,6 +98,23 @@ final class CapturedTable {
         {
             reselectedIndexes.insert(field.index)
         }
+    }
+
+    private func selectUnpublishedColumns(key: [String], definition: TableDefinition) {
+        guard relation.unpublishedCount > 0 else { return }
+        let indexes = events.valueFields.map(\.index).filter {
+            $0 >= columns.count - relation.unpublishedCount
+        }
+        reselectedIndexes.formUnion(indexes)
+        let hasLookupKey = !key.isEmpty && key == definition.orderingKey && identityContainsKey
+        lacksGeneratedValues =
+            definition.key.contains { definition[$0]?.isUnpublished == true }
+            || (!indexes.isEmpty && (!hasLookupKey || hasDeferrableKey))
+    }
+
+    /// Appends the cells that a streamed tuple lacks. A new row's values are then read like unchanged TOAST values.
+    func appendUnpublishedCells(to tuple: inout Tuple, isOld: Bool) {
+        tuple.cells += repeatElement(isOld ? .null : .unchanged, count: relation.unpublishedCount)
     }
 
     /// Stops the table, because the key of its next event does not identify one row.
@@ -183,6 +208,7 @@ final class CapturedTable {
             {
                 return value
             }
+            try events.widenIfPossible(field)
             try events.reportUnrepresentable(
                 field, "A value is outside the range of the column's schema",
                 remedy:

@@ -110,7 +110,12 @@ struct TypeMapper {
                 ? .map(keys: .string, values: .optionalString)
                 : .debeziumSchema(.string, "data.Json")
             return (schema, .hstore(asMap: isMap))
-        default: return temporalMapping(type.name, digits: modifier < 0 ? 6 : Int(modifier))
+        default:
+            let mapping = temporalMapping(type.name, digits: modifier < 0 ? 6 : Int(modifier))
+            guard settings.copiesTables, !["timetz", "interval"].contains(type.name) else {
+                return mapping
+            }
+            return mapping.map { ($0.schema, .finite($0.decoder)) }
         }
     }
 

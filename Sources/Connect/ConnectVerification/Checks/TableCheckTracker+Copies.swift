@@ -1,10 +1,13 @@
 /// The methods for `verification.mode=copy`, in which a new copy of a table replaces each repair of its topic
 /// (docs/copy.md).
 extension TableCheckTracker {
-    /// The progress of a table's copies. A reader that has seen `isDue` waits until `steps` has grown.
+    /// The maximum length of `absentTables` with copies, where the list keeps sinks from committing these tables.
+    private static let absentTablesMaxWithCopies = 2_000
+
+    /// The progress of a table's copies. To wait for a copy that is due, a caller waits until `steps` has grown.
     package struct CopyProgress: Equatable, Sendable {
         package let isDue: Bool
-        /// The number of requested copies, plus one once the first copy of a table without rows has ended.
+        /// The value of `Entry.copySteps`.
         package let steps: Int
 
         package init(isDue: Bool, steps: Int) { (self.isDue, self.steps) = (isDue, steps) }
@@ -24,7 +27,7 @@ extension TableCheckTracker {
     /// would otherwise learn of such a table or column only with its next event.
     package mutating func updateForCopies(to fingerprints: [String: Fingerprint]) -> [String] {
         let earlier = entries
-        let removed = update(to: fingerprints)
+        let removed = update(to: fingerprints, absentTablesMax: Self.absentTablesMaxWithCopies)
         for (name, fingerprint) in fingerprints {
             // A request alone also creates an entry, which has no fingerprint.
             if earlier[name]?.logging == nil { setUnwritten(name, true) }
@@ -35,6 +38,23 @@ extension TableCheckTracker {
             }
         }
         return removed
+    }
+
+    /// The tables that have had events, but that the latest check of the catalog has not listed. Such a table was
+    /// dropped, renamed or excluded, or it is newer than that check.
+    package var unlistedTables: [String] { absentTables }
+
+    /// Notes an event of a table that the latest check of the catalog has not listed.
+    package mutating func noteEvent(ofUnlistedTable table: String) {
+        guard !absentTables.contains(table) else { return }
+        absentTables = (absentTables + [table]).suffix(Self.absentTablesMaxWithCopies)
+        version += 1
+    }
+
+    /// The tables whose records may mix rows from before and after an incident, such as DDL, until their next copy.
+    /// Recurring events, such as cascades, do not count, because such a table might never be committed.
+    package var tablesNeedingCopy: [String] {
+        entries.filter { $1.needsCopy || $1.isUnwritten }.map(\.key)
     }
 
     package mutating func setUnwritten(_ table: String, _ isUnwritten: Bool) {

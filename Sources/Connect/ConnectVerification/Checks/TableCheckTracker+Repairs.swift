@@ -120,7 +120,8 @@ extension TableCheckTracker {
 }
 
 extension RepairRemainder {
-    /// The least cause of a repair for which the remainder can contain a wrong row.
+    /// The mildest `RepairCause` for which a repair with this remainder stops its table. For example, a repair that
+    /// could not look for deleted rows is harmless unless its cause may have deleted rows.
     fileprivate var leastStoppingCause: RepairCause {
         switch self {
         case .unknownDeletions: .deletedRows

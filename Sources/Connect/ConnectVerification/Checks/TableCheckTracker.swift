@@ -105,7 +105,8 @@ package struct TableCheckTracker: Sendable {
         var needsCopy = false
         /// With `verification.mode=copy`, true until the topic has a row of a snapshot, or a complete copy.
         var isUnwritten = false
-        /// See `CopyProgress.steps`.
+        /// A counter that grows when the task starts a due copy of the table, and when the table stops being unwritten.
+        /// A stored offset with a higher value therefore shows that the task has acted on a copy that was due.
         var copySteps = 0
         /// The number of consecutive failed comparisons.
         var failures = 0
@@ -171,6 +172,10 @@ package struct TableCheckTracker: Sendable {
     ///
     /// - Returns: The tables that the connector no longer captures.
     package mutating func update(to fingerprints: [String: Fingerprint]) -> [String] {
+        update(to: fingerprints, absentTablesMax: Self.absentTablesMax)
+    }
+
+    mutating func update(to fingerprints: [String: Fingerprint], absentTablesMax: Int) -> [String] {
         let removed = entries.keys.filter { fingerprints[$0] == nil }.sorted()
         for name in removed { entries[name] = nil }
         if !removed.isEmpty || !isComplete { version += 1 }
@@ -181,7 +186,7 @@ package struct TableCheckTracker: Sendable {
         requestRepairsIfOmittedTablesChanged(unknown)
         absentTables = Array(
             (absentTables.filter { fingerprints[$0] == nil && !removed.contains($0) } + removed)
-                .suffix(Self.absentTablesMax))
+                .suffix(absentTablesMax))
         (isComplete, unlistedLoss) = (true, nil)
         return removed
     }

@@ -8,9 +8,6 @@ package protocol ConsistentTableReader: CapturedTableReader {
     /// - Parameter needsPosition: True if the result must have the snapshot's position. In PostgreSQL, the position
     ///   needs a free replication slot for a moment, and a wait for the running transactions.
     func beginSnapshot(needsPosition: Bool) throws(ConnectError) -> DatabaseSnapshot
-
-    /// Returns the columns of a table that change events cannot contain, and that no setting excludes.
-    func omittedColumns(of table: String) throws(ConnectError) -> [String]
 }
 
 /// A snapshot that a `ConsistentTableReader` holds open.

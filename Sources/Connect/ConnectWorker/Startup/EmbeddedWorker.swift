@@ -87,16 +87,6 @@ package final class EmbeddedWorker {
         worker.offsets.lastKnownOffsets(of: connector)
     }
 
-    /// Connects to the database of a capture connector, which need not be running.
-    package func openTables(of settings: [String: String]) throws -> any CapturedTableReader {
-        let setup = try worker.makeConnectorSetup(settings)
-        guard
-            let source = try worker.makeConnector(setup, interruption: interruption)
-                as? any VerifiableSource
-        else { throw ConnectError(.config, "The connector \(setup.name) captures no tables.") }
-        return try source.openCapturedTables()
-    }
-
     /// Reads a connector's offsets from the file of a worker, which may be running. A missing file has no offsets.
     package static func offsets(of connector: String, inFile path: String) throws(ConnectError)
         -> [SourcePartition: SourceOffset]

@@ -1,7 +1,8 @@
 package import ConnectAPI
 package import IcebergFormat
 
-/// A task's knowledge of one table whose partitions follow cuts.
+/// The state of one Iceberg table that a sink task commits only at cuts. `CutSchedule` uses this state to decide
+/// whether the task may commit the table, and whether a tag may include the table.
 package struct CutTable: Sendable {
     package let identifier: TableIdentifier
     /// The qualified name of the database table, or nil if the records do not name exactly one.
@@ -12,27 +13,30 @@ package struct CutTable: Sendable {
     package var nextOffsets: [SinkPartition: Int64] = [:]
     /// The uptime at which the uncommitted changes are due, or nil if the table has none.
     package var deadline: Duration?
-    /// The head of the table's branch, and the table's directory.
+    /// The newest snapshot of the table's branch and the table's directory, or nil if the branch has no snapshot.
     package var head: (snapshotID: Int64, location: String)?
 
     package init(_ identifier: TableIdentifier) { self.identifier = identifier }
 }
 
-/// Decides when a task commits the tables that follow cuts, and what a tag includes (docs/design/iceberg.md).
+/// The state machine that decides when a sink task commits the tables that follow cuts (docs/design/iceberg.md).
 ///
-/// The task reads up to its target cuts, commits all tables there if any table is due, and advances to the newest cuts.
+/// The task reads its partitions up to the target cuts. If the commit interval of any table has then passed, the task
+/// commits all tables that have changes, so that the tables have a common position. Afterwards, the newest cuts become
+/// the targets.
 package struct CutSchedule: Sendable {
     /// The work at the target cuts. The task advances to the newest cuts afterwards.
     package struct Plan: Equatable, Sendable {
         package var commits: [TableIdentifier] = []
-        /// True if the commits bring all tables to the cuts, except for the tables that a tag omits.
+        /// True if the task may create a tag after the commits. Each table then either has exactly the records before
+        /// the cuts, or is omitted from the tag.
         package var isComplete = false
         /// True if a verification waits for a new tag of the tables' current heads.
         package var isRequested = false
     }
 
-    /// The time without a record after which the task gives up the partitions that have not reached the target cuts.
-    /// Their logs may have been truncated, or their leaders may be offline.
+    /// The time without a record after which the task stops waiting for the partitions that have not reached the target
+    /// cuts. The logs of these partitions may have been truncated, or their leaders may be offline.
     static let stallDelay = Duration.seconds(5)
     /// The longest time between two plans at the same cuts. A table's state can change without a record.
     static let planInterval = Duration.seconds(1)
@@ -41,6 +45,7 @@ package struct CutSchedule: Sendable {
     package private(set) var reached: CutProgress?
     private var lastActivity = Duration.zero
     private var nextPlan = Duration.zero
+    /// The ID of each capture connector's latest cut request for which the task has begun a tag.
     private var servedRequests: [String: Int64] = [:]
 
     package init() {}
@@ -110,18 +115,32 @@ extension CutProgress {
         let known = Set(tables.compactMap(\.source))
         for cut in cuts {
             for name in cut.unfinishedTables where !known.contains(name) {
-                omit(nil, name, .copying, Self.unfinished)
+                let (state, reason) = Self.omission(ofUnfinished: name, in: cut)
+                omit(nil, name, state, reason)
             }
             for (name, reason) in cut.staleTables.sorted(by: <)
             where !known.contains(name) && !cut.unfinishedTables.contains(name) {
-                omit(nil, name, cut.stoppedTables.contains(name) ? .stopped : .incomplete, reason)
+                let isStopped = cut.stoppedTables.contains(name)
+                omit(nil, name, isStopped ? .stopped : Self.state(staleBecause: reason), reason)
             }
         }
         return contents
     }
 
-    private static let unfinished = "The snapshot of the source table has not ended."
+    private static func omission(ofUnfinished source: String?, in cut: SourceCut) -> (
+        SinkTableStatus.State, String
+    ) {
+        guard let reason = source.flatMap({ cut.staleTables[$0] }),
+            reason != SourceCut.unobservedReason
+        else { return (.copying, "The snapshot of the source table has not ended.") }
+        return (.incomplete, reason)
+    }
 
+    private static func state(staleBecause reason: String) -> SinkTableStatus.State {
+        reason == SourceCut.unobservedReason ? .following : .incomplete
+    }
+
+    /// Returns the state and the reason that keep the task from committing a table at the cuts, or nil if it may.
     private func obstacle(of table: CutTable) -> (SinkTableStatus.State, String)? {
         guard !table.state.isStale else {
             return (table.state, table.reason ?? "The table's new copy is not complete.")
@@ -139,10 +158,10 @@ extension CutProgress {
                 .stopped, cut.staleTables[source] ?? "The capture connector has stopped the table."
             )
         }
-        let isUnfinished = cuts(of: table).contains { cut in
+        let unfinished = cuts(of: table).first { cut in
             table.source.map(cut.unfinishedTables.contains) ?? !cut.unfinishedTables.isEmpty
         }
-        return isUnfinished ? (.copying, Self.unfinished) : nil
+        return unfinished.map { Self.omission(ofUnfinished: table.source, in: $0) }
     }
 
     /// Returns the reason why a table with whole transactions may still differ from its source.
@@ -152,10 +171,10 @@ extension CutProgress {
             if let source = table.source {
                 cut.staleTables[source]
             } else {
-                cut.staleTables.values.min()
+                cut.staleTables.values.filter { $0 != SourceCut.unobservedReason }.min()
             }
         }
-        return reasons.first.map { (.incomplete, $0) }
+        return reasons.first.map { (Self.state(staleBecause: $0), $0) }
     }
 
     private func cuts(of table: CutTable) -> [SourceCut] {

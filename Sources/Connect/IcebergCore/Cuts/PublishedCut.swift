@@ -26,6 +26,7 @@ package struct PublishedCut: Hashable, Sendable {
         /// The Iceberg table, or nil if the sink has no table for `source`.
         package let identifier: TableIdentifier?
         package let source: String?
+        /// The value is `following` for an unobserved table (`SourceCut.unobservedReason`), which no tag includes.
         package let state: SinkTableStatus.State
         package let reason: String
     }

@@ -1,3 +1,4 @@
+internal import ConnectorKit
 package import IcebergFormat
 
 /// The Iceberg names of a database's tables. A schema becomes a namespace, and different names stay different.
@@ -13,12 +14,9 @@ package enum SourceTableNaming {
     }
 
     private static func escaped(_ name: String, keepsDots: Bool) -> String {
-        name.unicodeScalars.enumerated().map { index, scalar in
-            let isEscaped =
-                reserved.contains(scalar) || scalar.value < 0x20 || scalar.value == 0x7F
-                || (scalar == "." && (index == 0 || !keepsDots))
-            guard isEscaped else { return String(scalar) }
-            return "~" + (scalar.value < 16 ? "0" : "") + String(scalar.value, radix: 16)
-        }.joined()
+        name.hexEscaped(with: "~") { scalar, index in
+            !reserved.contains(scalar) && scalar.value >= 0x20 && scalar.value != 0x7F
+                && (scalar != "." || (index > 0 && keepsDots))
+        }
     }
 }

@@ -40,6 +40,26 @@ struct CopyTopics {
         }
     }
 
+    /// Removes the consumer of a killed run from the sink's group. The sink would otherwise wait until it expires.
+    func removeFormerMembers() throws {
+        try admin.perform("remove the former members of the sink's group") {
+            [group = Identifier(plan.sinkGroup)] admin in
+            let members: [MemberToRemove]
+            do throws(ClientError) {
+                members = try await admin.describeGroup(group).members.map { .memberID($0.id) }
+            } catch {
+                guard case .rejected(let code, _) = error, code == .groupIdNotFound else {
+                    throw error
+                }
+                return
+            }
+            guard !members.isEmpty else { return }
+            // A member that cannot be removed has expired meanwhile, or will expire.
+            _ = try await admin.removeMembers(
+                members, from: group, reason: "the copy has restarted")
+        }
+    }
+
     /// Returns the end offset of each table's topic.
     func endOffsets() throws -> [String: Int64] {
         try admin.perform("read the end offsets") { [prefix = plan.name + "."] admin in

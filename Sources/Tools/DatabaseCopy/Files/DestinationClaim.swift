@@ -34,7 +34,7 @@ final class DestinationClaim {
     /// - Parameter stateID: The ID of the state that this process has locked, or nil if it has no state.
     init(_ context: CopyContext, stateID: String?) throws {
         self.context = context
-        location = Self.location(in: context.plan.destination)
+        location = context.plan.destination.claimLocation
         file = try SharedFile(at: location, settings: context.plan.sinkSettings, context: context)
         if destination.isLocal { try lockDirectory() }
         stored = try read()
@@ -56,14 +56,10 @@ final class DestinationClaim {
         }
     }
 
-    private static func location(in destination: Destination) -> String {
-        destination.location + "/martlet-copy.properties"
-    }
-
     /// Returns true if a copy has claimed the destination. This method creates nothing.
     static func exists(_ context: CopyContext) throws -> Bool {
         try SharedFile(
-            at: location(in: context.plan.destination), settings: context.plan.sinkSettings,
+            at: context.plan.destination.claimLocation, settings: context.plan.sinkSettings,
             context: context
         ).read() != nil
     }
@@ -108,6 +104,7 @@ final class DestinationClaim {
         nextRenewal = context.uptime + Self.renewalInterval
         var next = Properties([
             "version": Self.formatVersion, "source": context.plan.source.identity, "state": stateID,
+            "machine": context.plan.machine,
         ])
         if !destination.isLocal { next["lease"] = String(LinuxEntropy().next()) }
         let bytes = SharedBytes(utf8: next.text)

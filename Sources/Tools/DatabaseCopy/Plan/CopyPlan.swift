@@ -29,6 +29,9 @@ struct CopyPlan: Sendable {
     /// The name of the slot, the publication and the topics. It does not depend on the state, so that a copy finds its
     /// slot again after the state was lost.
     let name: String
+    /// The host name with which a copy in a directory was created, or an empty string for a bucket. The value is
+    /// part of `name`, because two machines can have the same path. It is stored, because containers change host names.
+    let machine: String
     let interval: Duration
     let exitsWhenCaughtUp: Bool
     /// The client properties of `--bootstrap-server`, or nil for an embedded node.
@@ -45,7 +48,8 @@ struct CopyPlan: Sendable {
 
     init(
         _ arguments: Arguments, on host: ToolContext,
-        environment: [String: String] = HostProcess.environment
+        environment: [String: String] = HostProcess.environment,
+        hostName: String = HostProcess.hostName
     ) throws(ToolFailure) {
         guard arguments.positionals.count == 2 else {
             throw .usage("Name a SOURCE and a DESTINATION, as in: postgres://app@db/shop ./lake")
@@ -59,9 +63,11 @@ struct CopyPlan: Sendable {
         }
         destination = try Destination(arguments.positionals[1], environment: environment)
         selection = try TableSelection(arguments)
-        let digest = FNV1a(of: "\(destination.location)\n\(source.address.database)".utf8)
-        name = "martlet_copy_" + String(digest.value, radix: 36)
-        state = try StateDirectory(arguments.value("dir"), ofCopy: name, environment: environment)
+        let key = "\(destination.location)\n\(source.address.database)"
+        state = try StateDirectory(
+            arguments.value("dir"), ofCopy: Self.name(for: key), environment: environment)
+        machine = try destination.isLocal ? Self.storedMachine(destination, state) ?? hostName : ""
+        name = Self.name(for: machine.isEmpty ? key : "\(key)\n\(machine)")
         exitsWhenCaughtUp = arguments.has("once")
         interval = try Self.duration(
             arguments.value("interval") ?? (exitsWhenCaughtUp ? "1s" : "5s"))
@@ -74,6 +80,20 @@ struct CopyPlan: Sendable {
         catalog = destination.properties.merging(given.values) { $1 }.merging(fixed) { $1 }
         do { _ = try CatalogSettings(sinkSettings) } catch {
             throw .usage(error.description.replacing(CatalogSettings.prefix, with: ""))
+        }
+    }
+
+    private static func name(for key: String) -> String {
+        "martlet_copy_" + String(FNV1a(of: key.utf8).value, radix: 36)
+    }
+
+    private static func storedMachine(_ destination: Destination, _ state: StateDirectory)
+        throws(ToolFailure) -> String?
+    {
+        do {
+            return try destination.storedMachine() ?? state.readIdentity()?.machine
+        } catch {
+            throw error as? ToolFailure ?? .failed("\(error)")
         }
     }
 

@@ -1,6 +1,7 @@
 internal import ObjectAccess
 internal import Platform
 internal import Ports
+internal import TextFormats
 internal import ToolKit
 
 /// The directory or the prefix in a bucket that holds a copy.
@@ -11,6 +12,8 @@ struct Destination: Sendable {
     private(set) var properties: [String: String] = [:]
 
     var isLocal: Bool { location.hasPrefix("/") }
+    /// The file of the `DestinationClaim`.
+    var claimLocation: String { location + "/martlet-copy.properties" }
 
     init(_ text: String, environment: [String: String]) throws(ToolFailure) {
         guard text.firstRange(of: "://") != nil else {
@@ -31,6 +34,13 @@ struct Destination: Sendable {
             properties["client.region"] = bucket.region
             properties["s3.path-style-access"] = bucket.usesPathStyle.map { String($0) }
         }
+    }
+
+    /// Returns the value of `CopyPlan.machine` in the claim on a directory, or nil if the directory has no claim.
+    func storedMachine() throws -> String? {
+        let files = LinuxFileSystem()
+        guard files.exists(claimLocation) else { return nil }
+        return try Properties(parsing: files.propertiesText(of: claimLocation))["machine"] ?? ""
     }
 
     /// Returns the same path for each spelling of a directory, whether or not the directory and its parents exist.

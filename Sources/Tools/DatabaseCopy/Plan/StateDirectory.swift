@@ -15,6 +15,8 @@ struct StateDirectory: Sendable {
         var destination: String
         /// The ID of the cluster that has the topics, or an empty string for the embedded node.
         var cluster: String
+        /// The value of `CopyPlan.machine`.
+        var machine: String
     }
 
     private static let formatVersion = "1"
@@ -80,7 +82,9 @@ struct StateDirectory: Sendable {
                 "\(identityFile) is corrupt, or has a newer format. Delete \(path) to make a new copy."
             )
         }
-        return Identity(id: id, destination: destination, cluster: stored["cluster"] ?? "")
+        return Identity(
+            id: id, destination: destination, cluster: stored["cluster"] ?? "",
+            machine: stored["machine"] ?? "")
     }
 
     /// Returns true if no part of the state was deleted.
@@ -106,7 +110,7 @@ struct StateDirectory: Sendable {
         try files.createDirectory(schemas, withParents: false)
         let properties = Properties([
             "version": Self.formatVersion, "id": identity.id, "destination": identity.destination,
-            "cluster": identity.cluster,
+            "cluster": identity.cluster, "machine": identity.machine,
         ])
         try Self.write(SharedBytes(utf8: properties.text), to: identityFile)
     }

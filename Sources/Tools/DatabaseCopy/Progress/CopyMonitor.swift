@@ -16,6 +16,10 @@ final class CopyMonitor {
     private static let lookupDelay = Duration.seconds(3)
     /// How long `--once` waits for a database, a cluster or a store that is unavailable.
     private static let outageMax = Duration.seconds(60)
+    /// The number of uncommitted records above which a table that the sink has stopped gets no further records.
+    private static let stoppedBacklogMax: Int64 = 100_000
+    /// The time that the sink has for its first retry of a stopped table before `stoppedBacklogMax` applies.
+    private static let retryGrace = Duration.seconds(15)
 
     let worker: EmbeddedWorker
     private let context: CopyContext
@@ -23,7 +27,7 @@ final class CopyMonitor {
     private var output: CopyOutput
     private var cutChannel: CutChannel
     /// The connection that marks the positions of the rounds, or nil after it has failed.
-    private var reader: (any CapturedTableReader)?
+    private var reader: (any ConsistentTableReader)?
     private var round: CatchUpRound?
     /// The start and the duration of the latest round that has ended.
     private var latest: (start: Duration, delay: Duration, isFirst: Bool)?
@@ -35,6 +39,7 @@ final class CopyMonitor {
     private var idleSince: [String: Duration] = [:]
     /// The tables that the sink does not list, and that have been looked up in the catalog.
     private var lookedUp: Set<String> = []
+    private var nextBacklogCheck = Duration.zero
     private var outageStart: Duration?
     /// With `--once`, the wait that follows the first round, and the tables that have failed in the latest round.
     private var ending: (tag: TagWait, failed: [String])?
@@ -102,9 +107,7 @@ final class CopyMonitor {
     // MARK: Rounds
 
     private func beginRound() throws {
-        let (start, opened) = (
-            context.uptime, try reader ?? worker.openTables(of: plan.captureSettings)
-        )
+        let (start, opened) = (context.uptime, try reader ?? context.openTables())
         try opened.markLogPosition()
         (reader, round) = (opened, CatchUpRound(start: start))
     }
@@ -117,6 +120,7 @@ final class CopyMonitor {
         let capture = checks.withState { $0 }
         let tables = tableStates(capture: capture, sink: sink)
         output.show(tables)
+        try limitBacklogs(of: tables, sink: sink, checks: checks)
         if round == nil {
             guard context.uptime >= (latest?.start ?? .zero) + max(plan.interval, .seconds(2))
             else { return .waiting }
@@ -161,6 +165,32 @@ final class CopyMonitor {
             ends: Dictionary(names.map { ($0, topicNames[$0].flatMap { ends[$0] }) }) { $1 })
     }
 
+    /// Makes the capture task stop each table that the sink has stopped and whose topic keeps growing. The next run of
+    /// the command resumes the table with a copy.
+    private func limitBacklogs(
+        of tables: [String: CopiedTable], sink: EmbeddedWorker.Report, checks: TableChecks
+    ) throws {
+        let stopped = Set(
+            sink.tables.filter { $0.state == .stopped }.flatMap(\.partitions).map(\.topic))
+        let candidates = stopped.sorted().compactMap { topic -> (topic: String, table: String)? in
+            guard let name = sourceTable(of: topic), tables[name]?.hasFailed == true,
+                idleSince[name].map({ context.uptime - $0 > Self.retryGrace }) == true,
+                checks.withState({ $0.tracker.stopReasons[name] == nil })
+            else { return nil }
+            return (topic, name)
+        }
+        guard !candidates.isEmpty, context.uptime >= nextBacklogCheck else { return }
+        nextBacklogCheck = context.uptime + Self.lookupDelay
+        let ends = try topics.endOffsets()
+        for (topic, name) in candidates
+        where (ends[topic] ?? 0) - (committed.offsets[topic] ?? 0) > Self.stoppedBacklogMax {
+            let reason =
+                "The table's changes are no longer read, because they would fill the disk. Remove this cause, and "
+                + "run the command again: \(tables[name]?.reason ?? "")"
+            checks.withState { $0.tracker.stop(name, because: reason) }
+        }
+    }
+
     /// Requests a copy of each table that was deleted from the destination. The sink would notice that only at
     /// the table's next event.
     private func requestCopiesOfDeletedTables(
@@ -195,7 +225,10 @@ final class CopyMonitor {
         }
         guard isFirst else { return }
         showSummary()
-        if let table = caughtUp.first { output.showQuery(of: table) }
+        // The table with the most records is unlikely to be empty.
+        let busiest = committed.offsets.sorted { ($1.value, $0.key) < ($0.value, $1.key) }
+            .compactMap { plan.table(ofTopic: $0.key) }.first(where: caughtUp.contains)
+        if let table = busiest ?? caughtUp.first { output.showQuery(of: table) }
     }
 
     /// Returns nil until `--once` has finished.
@@ -239,8 +272,11 @@ final class CopyMonitor {
                 idleTime: now - (idleSince[name] ?? now))
             // Until the sink lists a table, the sink may be busy with the records of other tables.
             let partitions = status?.partitions ?? Array(sink.unreadOffsets.keys)
+            // A stopped table that requests no copy is waiting after a failure, whatever the connectors are doing.
             let isBusy =
-                capture.isSnapshotRunning || partitions.contains { sink.unreadOffsets[$0] ?? 1 > 0 }
+                (status?.state != .stopped || status?.copyRequest != nil)
+                && (capture.isSnapshotRunning
+                    || partitions.contains { sink.unreadOffsets[$0] ?? 1 > 0 })
             if !table.takesRecords, !isBusy || (table.hasFailed && status?.state == .stopped) {
                 idle[name] = idleSince[name] ?? now
             }

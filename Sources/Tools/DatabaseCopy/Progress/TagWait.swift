@@ -30,6 +30,10 @@ struct TagWait {
                 sinkProperties: context.plan.sinkSettings, context: context),
             cut.number != checkedNumber
         else { return false }
+        // No tag includes an unobserved table.
+        for table in cut.omitted.filter({ $0.state == .following }).compactMap(\.identifier) {
+            commits[table.description] = nil
+        }
         let catalog = try context.openCatalog()
         for table in cut.tables {
             guard let commit = commits[table.identifier.description] else { continue }

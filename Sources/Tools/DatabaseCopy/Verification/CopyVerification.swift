@@ -103,6 +103,8 @@ struct CopyVerification {
         }
         for omission in versions.omitted
         where omission.identifier.map({ $0 == identifier }) ?? (omission.source == table.name) {
+            // An unobserved table is omitted even if it is equal.
+            if omission.state == .following, report.isEqual { continue }
             report.problems.insert(
                 plan.masked(
                     "The table has the state \(omission.state.rawValue). \(omission.reason)"),

@@ -15,6 +15,10 @@ struct CutRequester {
     private static let pauseLimit = Duration.seconds(60)
     /// The limit on the wait until the copy has applied all changes before the snapshot.
     private static let catchUpLimit = Duration.seconds(300)
+    /// The limit on the wait for the copies of stale tables.
+    private static let copyLimit = Duration.seconds(60)
+    /// The limit on the wait for a stopped table. The sink also stops a table briefly before its copy.
+    private static let stopLimit = Duration.seconds(10)
 
     private let context: CopyContext
     private let channel: CutChannel
@@ -23,8 +27,33 @@ struct CutRequester {
         (self.context, channel) = (context, CutChannel(context.plan.state))
     }
 
-    /// Returns the tag that has the rows of the snapshot that `reader` holds afterwards.
+    /// Returns the tag that has the rows of the snapshot that `reader` holds afterwards. If the tag omits tables whose
+    /// copies end soon, this method waits for these copies, and takes another snapshot.
     func cut(for reader: any ConsistentTableReader) throws -> PublishedCut {
+        var cut = try requestCut(for: reader)
+        let start = context.uptime
+        for _ in 1..<Self.attemptsMax {
+            let tables = Set(try reader.tables().map(\.name))
+            func lagging(in cut: PublishedCut?) -> [PublishedCut.Omission] {
+                (cut?.omitted ?? []).filter {
+                    $0.state != .following && $0.source.map(tables.contains) != false
+                }
+            }
+            var omitted = lagging(in: cut)
+            guard !omitted.isEmpty else { break }
+            while omitted.contains(where: {
+                context.uptime - start < ($0.state == .stopped ? Self.stopLimit : Self.copyLimit)
+            }), try context.plan.state.isInUse() {
+                try context.sleep(for: Self.pollInterval)
+                omitted = lagging(in: try context.publishedCut())
+            }
+            guard omitted.count < lagging(in: cut).count else { break }
+            cut = try requestCut(for: reader)
+        }
+        return cut
+    }
+
+    private func requestCut(for reader: any ConsistentTableReader) throws -> PublishedCut {
         let lock = try wait(for: "another verification", atMost: Self.catchUpLimit, channel.lock)
         defer { lock.release() }
         for _ in 0..<Self.attemptsMax {

@@ -27,7 +27,7 @@ struct TableVerification {
     func run() throws -> TableReport {
         var report = TableReport(table: name)
         let columns = try Self.columns(in: reader.sampleEvent(of: name))
-        var pairs = try pairs(of: columns, report: &report)
+        var pairs = pairs(of: columns, report: &report)
         guard !pairs.isEmpty else {
             report.problems.append("No column can be compared.")
             return report
@@ -57,13 +57,7 @@ struct TableVerification {
     }
 
     /// Matches the columns by name, and reports each column that has no counterpart.
-    private func pairs(of columns: [SourceColumn], report: inout TableReport) throws -> [ColumnPair]
-    {
-        for column in try reader.omittedColumns(of: name) {
-            report.problems.append(
-                "The copy lacks the generated column \(column), because the database does not publish it. "
-                    + "To accept this, exclude the column.")
-        }
+    private func pairs(of columns: [SourceColumn], report: inout TableReport) -> [ColumnPair] {
         for stored in copy.schema.fields
         where !columns.contains(where: { $0.field.hasName(stored.name) }) {
             report.problems.append("The column \(stored.name) is only in the copy.")

@@ -1,5 +1,6 @@
 """The base classes of the tests for `martlet copy`."""
 
+import itertools
 import os
 import pathlib
 import signal
@@ -10,7 +11,7 @@ import unittest
 import duckdb
 
 from support.cluster import BINARY, PORT_BASE
-from support.connect.databases import PASSWORD, MariaDB, PostgreSQL, eventually
+from support.connect.databases import PASSWORD, MariaDB, MySQL, PostgreSQL, eventually
 from support.iceberg.readers import DuckDB, reader
 
 TIMEOUT_SECONDS = 240
@@ -45,14 +46,13 @@ class RunningCopy:
 class CopyTestCase(unittest.TestCase):
     """A test case with a new database `name`, which is copied to `lake`. The state is in the default directory."""
 
-    count = 0
+    counter = itertools.count(1)
 
     def setUp(self):
-        CopyTestCase.count += 1
         scratch = tempfile.TemporaryDirectory(prefix="martlet-copy-")
         self.addCleanup(scratch.cleanup)
         self.directory = pathlib.Path(scratch.name).resolve()
-        self.name, self.user = f"shop{self.count}", "martlet"
+        self.name, self.user = f"shop{next(self.counter)}", "martlet"
         self.lake, self.home = self.directory / "lake", self.directory / "home"
         self.home.mkdir()
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(self.home), self.PASSWORD_VARIABLE: PASSWORD}
@@ -138,11 +138,14 @@ class PostgreSQLCopyTestCase(CopyTestCase):
 
 
 class MariaDBCopyTestCase(CopyTestCase):
+    """With MARTLET_COPY_SERVER=mysql, the tests use MySQL instead of MariaDB."""
+
     SCHEME, PASSWORD_VARIABLE = "mysql", "MYSQL_PWD"
 
     @classmethod
     def setUpClass(cls):
-        cls.server = MariaDB(PORT_BASE + 50, "--max-allowed-packet=256M", binlog=True)
+        kind = MySQL if os.environ.get("MARTLET_COPY_SERVER") == "mysql" else MariaDB
+        cls.server = kind(PORT_BASE + 50, "--max-allowed-packet=256M", binlog=True)
         cls.addClassCleanup(cls.server.stop)
 
     @property
@@ -151,4 +154,8 @@ class MariaDBCopyTestCase(CopyTestCase):
 
     @staticmethod
     def numbers(count):
-        return f"seq_1_to_{count}"
+        digits = " UNION ".join(f"SELECT {digit} AS d" for digit in range(10))
+        places = range(len(str(count)))
+        tables = ", ".join(f"({digits}) t{place}" for place in places)
+        value = " + ".join(f"{10**place} * t{place}.d" for place in places)
+        return f"(SELECT {value} + 1 AS seq FROM {tables} WHERE {value} < {count}) numbers"

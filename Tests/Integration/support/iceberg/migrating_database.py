@@ -32,13 +32,19 @@ class Table:
 
     has_key: bool
     columns: dict
+    has_generated_column: bool
+
+    @property
+    def all_columns(self):
+        generated = {"twice": "bigint"} if self.has_generated_column else {}
+        return {"id": "int", "amount": "bigint"} | generated | self.columns
 
 
 class MigratingDatabase:
     """`states` has an entry for each transaction and migration, with the fingerprint of each table afterwards.
 
-    A fingerprint is the number of rows and the sum of `amount`. Every statement writes random amounts, so a part of a
-    transaction has a fingerprint that no state has.
+    A fingerprint is the number of rows, the sum of `amount`, and the names of the columns. Every statement writes
+    random amounts, so a part of a transaction has a fingerprint that no state has.
     """
 
     def __init__(self, server, name, random):
@@ -50,7 +56,7 @@ class MigratingDatabase:
             self.fill(table)
 
     def rows(self, table):
-        columns = {"id": "int", "amount": "bigint"} | self.tables[table].columns
+        columns = self.tables[table].all_columns
         parsers = [PARSERS[kind.partition("(")[0]] for kind in columns.values()]
         return [
             {
@@ -60,9 +66,6 @@ class MigratingDatabase:
             for row in self.server.sql(f"SELECT {', '.join(columns)} FROM {table}", self.name)
         ]
 
-    def column_names(self, table):
-        return {"id", "amount", *self.tables[table].columns}
-
     def run(self, *steps):
         """Runs each step, and records the state after it."""
         query = " UNION ALL ".join(
@@ -71,7 +74,9 @@ class MigratingDatabase:
         rows = self.server.sql("".join(f"{step} {query};" for step in steps), self.name)
         for start in range(0, len(rows), len(self.tables)):
             state = rows[start : start + len(self.tables)]
-            self.states.append({name: (int(count), int(total)) for name, count, total in state})
+            self.states.append(
+                {name: (int(count), int(total), set(self.tables[name].all_columns)) for name, count, total in state}
+            )
 
     def new_name(self, prefix):
         self.last_number += 1
@@ -128,8 +133,11 @@ class MigratingDatabase:
 
     def creation(self, name, has_key):
         kinds = self.random.sample(list(LITERALS), 2)
-        table = self.tables[name] = Table(has_key, {self.new_name("c"): kind for kind in kinds})
-        columns = "".join(f", {column} {kind}" for column, kind in table.columns.items())
+        table = self.tables[name] = Table(
+            has_key, {self.new_name("c"): kind for kind in kinds}, self.random.random() < 0.25
+        )
+        columns = ", twice bigint GENERATED ALWAYS AS (2 * amount) STORED" * table.has_generated_column
+        columns += "".join(f", {column} {kind}" for column, kind in table.columns.items())
         key = f", CONSTRAINT {self.new_name('k')} PRIMARY KEY (id)" if has_key else ""
         statements = f"CREATE TABLE {name} (id int NOT NULL, amount bigint NOT NULL{columns}{key});"
         if self.is_postgres and not has_key and self.random.random() < 0.5:
@@ -159,7 +167,7 @@ class MigratingDatabase:
                 self.migrations.append(statements)
                 self.run(statements)
                 # Some new tables remain empty.
-                for table, (count, _) in self.states[-1].items():
+                for table, (count, *_) in self.states[-1].items():
                     if count == 0 and self.random.random() < 0.7:
                         self.fill(table)
                 return migration.__name__
@@ -224,4 +232,6 @@ class MigratingDatabase:
         return self.creation(self.new_name("t"), has_key=self.random.random() < 0.5)
 
     def create_table_again(self, name, table):
-        return f"DROP TABLE {name}; {self.creation(name, has_key=self.random.random() < 0.5)}"
+        del self.tables[name]
+        self.run(f"DROP TABLE {name};")
+        return self.creation(name, has_key=self.random.random() < 0.5)

@@ -26,6 +26,20 @@ struct CutPlannerTests {
         #expect([nil, 4, 5].map { offer(of: &planner, at: $0)?.position } == [nil, nil, "0/5"])
     }
 
+    @Test func `an overdue cut withholds only the tables that have values from later transactions`()
+    {
+        var planner = CutPlanner<LSN>(exchange)
+        exchange.withState { $0.isWanted = true }
+        planner.beginBatch(written: LSN(1), now: .zero)
+        planner.setHorizon(LSN(3), of: ["passed"])
+        planner.setHorizon(LSN(9), of: ["busy"])
+        planner.beginBatch(written: LSN(1), now: .seconds(9))
+        #expect(planner.awaitsStream(at: LSN(4)) && offer(of: &planner, at: 4) == nil)
+        planner.beginBatch(written: LSN(4), now: .seconds(10))
+        #expect(!planner.awaitsStream(at: LSN(5)))
+        #expect([5, 9].map { offer(of: &planner, at: $0)?.unfinishedTables } == [["busy"], []])
+    }
+
     @Test func `a request holds the task at exactly its position until its lease ends`() {
         var planner = CutPlanner<LSN>(exchange)
         #expect(exchange.request(CutRequest()) == .pending)

@@ -6,10 +6,12 @@ import Testing
 
 @Suite("The command line of martlet copy")
 struct CopyPlanTests {
-    func plan(_ words: String..., environment: [String: String] = [:]) throws -> CopyPlan {
+    func plan(_ words: String..., environment: [String: String] = [:], hostName: String = "a")
+        throws -> CopyPlan
+    {
         try CopyPlan(
             Arguments(words, flags: CopyCommand.flags, maxPositionals: .max), on: .linux(),
-            environment: environment.merging(["HOME": "/missing-home"]) { $1 })
+            environment: environment.merging(["HOME": "/missing-home"]) { $1 }, hostName: hostName)
     }
 
     @Test func `the URL gives the capture connector its login and its TLS settings`() throws {
@@ -50,8 +52,19 @@ struct CopyPlanTests {
     {
         let first = try plan("postgres://app@db/shop", "/missing/lake")
         let second = try plan("postgres://other@db:5432/shop", "file:///missing/./lake/", "--once")
-        #expect(first.state.path == "/missing-home/.local/state/martlet/\(second.name)/copy")
+        #expect(first.name == second.name && first.state.path == second.state.path)
+        #expect(first.state.path.hasPrefix("/missing-home/.local/state/martlet/martlet_copy_"))
         #expect(try first.name != plan("postgres://app@db/shop", "/missing/pond").name)
+    }
+
+    @Test(arguments: [("/missing/lake", false), ("s3://bucket/lake", true)])
+    func `two machines share a slot only if they share the destination`(
+        destination: String, isShared: Bool
+    ) throws {
+        let names = try ["a", "b"].map {
+            try plan("postgres://app@db/shop", destination, hostName: $0).name
+        }
+        #expect((names[0] == names[1]) == isShared)
     }
 
     @Test(arguments: ["1", "0s", "-1s", "1.5s", "25h", "99999999999999999999s"])

@@ -15,12 +15,14 @@ struct CopyTopicFormatTests {
     {
         let names = [
             "a", "A", "a_b", "a.b", "b", "b_c", "b.c", "a-5fb", "a~2fb", "a/b", "..", "注文", " ",
+            String(repeating: "注", count: 40), String(repeating: "#", count: 40),
         ]
         var (topics, identifiers) = (Set<String>(), Set<String>())
         for schema in names {
             for table in names {
                 let topic = SourceTopicName.topic(prefix: "p", schema: schema, table: table)
                 let decoded = SourceTopicName.table(ofTopic: topic, prefix: "p")
+                #expect(topic.utf8.count <= SourceTopicName.lengthMax)
                 #expect([decoded?.schema, decoded?.table] == [schema, table])
                 // Kafka treats a dot and an underscore as the same character when it looks for collisions.
                 #expect(topics.insert(topic.replacing(".", with: "_")).inserted)
@@ -31,7 +33,9 @@ struct CopyTopicFormatTests {
         }
     }
 
-    @Test(arguments: ["p", "p.a", "q.a.b", "p.a.b.c", "p.a.-zz", "p.a.-61", "p.a.-ff"])
+    @Test(arguments: [
+        "p", "p.a", "q.a.b", "p.a.b.c", "p.a.-zz", "p.a.-61", "p.a.-ff", "p.-utf8.YQBi",
+    ])
     func `a topic that no table can have leads to no table`(topic: String) {
         #expect(SourceTopicName.table(ofTopic: topic, prefix: "p") == nil)
     }

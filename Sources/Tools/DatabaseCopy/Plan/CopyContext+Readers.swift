@@ -27,7 +27,8 @@ extension CopyContext {
     }
 }
 
-/// A verification runs without the copy's topics, so it takes MySQL's table definitions from the catalog alone.
+/// A verification runs without the copy's topics, so the readers take MySQL's table definitions from the catalog, and
+/// the former names of hidden columns from the offset.
 extension CopyContext: JournalContext {
     private final class EmptyJournal: TopicJournal {
         func read(_ receive: (String) throws -> Void) {}
