@@ -32,8 +32,8 @@ package final class MySQLDatabase: CapturedDatabase {
                     "The server writes no binlog. Add this line to the section [mysqld] of its configuration, and "
                         + "restart the server.", remedy: "\(name)=\(value)")
                 : CaptureRequirement(
-                    "The binlog lacks whole rows. Also change the server's configuration, and reconnect the "
-                        + "application.", remedy: "SET GLOBAL \(name) = \(value);")
+                    "The binlog lacks whole rows. Also add \(name)=\(value) to the server's configuration, and "
+                        + "reconnect the application.", remedy: "SET GLOBAL \(name) = \(value);")
         }
         let account = try account()
         if try !mayReadBinlog() {
@@ -48,16 +48,23 @@ package final class MySQLDatabase: CapturedDatabase {
                     "The user may not take the lock with which a snapshot begins.",
                     remedy: "GRANT RELOAD ON *.* TO \(account);"))
         }
-        let check = ServerCheck(catalog: catalog)
+        let (check, exists) = (ServerCheck(catalog: catalog), try !catalog.databases().isEmpty)
         if try !check.canReadAllTables(in: database), try check.mayHideCapturedTables() {
             unmet.append(
                 CaptureRequirement(
-                    "The user may not read all tables.",
+                    exists
+                        ? "The user may not read all tables."
+                        : "The database \(database) does not exist, or the user may not see it. Check the name first.",
                     remedy:
                         "GRANT SELECT ON \(SQLProduct.mariaDB.quoted(database)).* TO \(account);"))
         }
-        if unmet.isEmpty { try check.checkBinlogIsComplete() }
-        return unmet
+        guard unmet.isEmpty else { return unmet }
+        guard exists else {
+            throw ConnectError(
+                .failed, "The database \(database) does not exist.", remedy: "Check its name.")
+        }
+        try check.checkBinlogIsComplete()
+        return []
     }
 
     /// Returns the account of the login as GRANT names it.

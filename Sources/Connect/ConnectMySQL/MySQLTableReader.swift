@@ -68,6 +68,8 @@ final class MySQLTableReader: ConsistentTableReader {
         return DatabaseSnapshot(position: opened.coordinates.description)
     }
 
+    func blockingTransactions() -> [String: String] { [:] }
+
     func tables() throws(ConnectError) -> [CapturedTableDescription] {
         let tables = try runCancellable { try catalog.tables(where: settings.captures) }
         knownTables = Dictionary(tables.map { ($0.name.description, $0.name) }) { first, _ in first

@@ -101,7 +101,8 @@ package final class PostgresDatabase: CapturedDatabase {
             if !mayPublish {
                 // Membership leaves the table with its owner, but membership in a superuser would grant everything.
                 add(
-                    "Only the owner of a table, or a member of the owner's role, may publish the table.",
+                    "Only the owner of a table, or a member of the owner's role, may publish the table. "
+                        + "Both may also change and drop the table. Alternatively, exclude the table.",
                     row[7].isTrue
                         ? "ALTER TABLE \(table.name.sql) OWNER TO \(user);"
                         : "GRANT \((row[6].text ?? "").quoted) TO \(user);")
@@ -150,7 +151,10 @@ package final class PostgresDatabase: CapturedDatabase {
             WHERE attnum > 0 AND typcategory = 'S'
             """
         let texts = Dictionary(grouping: try connection.rows(query, count: 2)) { $0[0].objectID }
-        return try publishableTables().flatMap { table in
+        let unlogged = try catalog.tables().filter {
+            try $0.isUnlogged && !$0.isPartition && settings.common.captures($0.name)
+        }
+        return try (publishableTables() + unlogged).flatMap { table in
             let definition = try catalog.definition(ofTable: table.id)
             return definition.columns.map(\.column.name).map { name in
                 CapturedColumnDescription(

@@ -66,6 +66,7 @@ final class PostgresSourceTask: VerifiableSourceTask {
         hiddenColumns = HiddenColumns(settings.common)
         try hiddenColumns.restore(from: offset)
         stored = (position.commit, position.generation, position.publication.stage)
+        requester.copies.chunksOmitChangedRows = false
         requester.copies.readsExistingRows = ![.noData, .never].contains(
             settings[Keys.snapshotMode])
         let isUnfinished = position.snapshots.contains { $0.kind == .initial }

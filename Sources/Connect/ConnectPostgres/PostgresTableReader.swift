@@ -60,6 +60,13 @@ final class PostgresTableReader: ConsistentTableReader {
         return DatabaseSnapshot(position: opened.position?.description, exportedName: opened.name)
     }
 
+    func blockingTransactions() throws(ConnectError) -> [String: String] {
+        let query: SQLStatement =
+            "SELECT backend_xid::text, pid::text FROM pg_stat_activity WHERE backend_xid IS NOT NULL"
+        let rows = try runCancellable { try catalog.connection.rows(query, count: 2) }
+        return Dictionary(rows.map { ($0[0].text ?? "", $0[1].text ?? "") }) { $1 }
+    }
+
     func tables() throws(ConnectError) -> [CapturedTableDescription] {
         let catalog = snapshot?.catalog ?? catalog
         let tables = try runCancellable { try catalog.tablesWithEvents(among: catalog.tables()) }

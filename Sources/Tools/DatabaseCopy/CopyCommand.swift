@@ -6,7 +6,8 @@ package import ToolKit
 /// `martlet copy`: keeps the tables of a database as Iceberg tables (docs/copy.md).
 package enum CopyCommand: Tool {
     package static let name = "copy"
-    package static let summary = "Keep a copy of a PostgreSQL or MySQL database as Iceberg tables."
+    package static let summary =
+        "Keep a copy of a PostgreSQL, MySQL or MariaDB database as Iceberg tables."
     package static let synopsis = "SOURCE DESTINATION"
     package static let scripts: [String] = []
     /// `CopyPlan` counts the operands, because the parser's error would quote a URL with its password.
@@ -23,9 +24,12 @@ package enum CopyCommand: Tool {
         Flag("once", "Exit when the copy has caught up with the database."),
         Flag("verify", "Compare the copy with the database. Exit with 0 only if they are equal."),
         Flag(
-            "remove", "Remove the copy's objects from the database, and its state. The tables stay."
+            "remove",
+            "Remove the copy's objects from the database, and its state. The copied tables stay."
         ),
-        Flag("table", .values("[schema.]table"), "Copy only these tables. A * matches any text."),
+        Flag(
+            "table", .values("[schema.]table"),
+            "Copy only these tables, separated by commas. A * matches any text."),
         Flag("exclude-table", .values("[schema.]table"), "Omit these tables."),
         Flag("exclude-column", .values("[schema.]table.column"), "Omit these columns."),
         Flag(

@@ -9,6 +9,7 @@ internal import ConnectWorker
 internal import Model
 internal import Platform
 internal import Ports
+internal import SQLClient
 internal import ToolKit
 
 /// One run of the command: it takes the locks, prepares the state, and runs the node and the connectors
@@ -28,8 +29,11 @@ struct CopySession {
     func run() throws -> Int32 {
         HostProcess.keepFreedMemory()
         _ = try HostProcess.raiseDescriptorLimit()
-        // The first error of a mistyped URL leaves no directory behind.
         var database: (any CapturedDatabase)? = try context.openDatabase()
+        // A first start that fails leaves no directory behind.
+        if let database, try state.readIdentity() == nil {
+            try DatabaseCheck(plan: plan, output: host.output).run(on: database, isNew: true)
+        }
         return try withLocks { claim, identity in
             let runtime = try host.runtime()
             if let database = database.take() {
@@ -59,9 +63,7 @@ struct CopySession {
             // The slot outlasts the deletion of the state and of the destination.
             let removed = try removeObjects(from: database)
             guard !removed.isEmpty else {
-                throw ToolFailure.failed(
-                    "There is no copy of this database in \(plan.destination.location). Check the destination."
-                )
+                throw plan.destination.missingCopy
             }
             host.output.progress(removed)
             return ExitCode.success
@@ -73,11 +75,12 @@ struct CopySession {
             }
             // Without its state, a later run starts a new copy, even if this removal is interrupted.
             try state.erase()
+            try CutChannel(state).remove()
             host.output.progress(
-                try removeObjects(from: database) + [
-                    "Removed the state in \(state.path).",
-                    "The tables in \(plan.destination.location) stay.",
-                ])
+                try removeObjects(from: database)
+                    + (identity == nil ? [] : ["Removed the state in \(state.path)."]) + [
+                        "The tables in \(plan.destination.location) stay."
+                    ])
             return ExitCode.success
         }
     }
@@ -126,7 +129,9 @@ struct CopySession {
             && !EmbeddedWorker.offsets(of: plan.captureName, inFile: state.offsetsFile).isEmpty
             && stored?.id == claim.stateID && stored?.cluster == cluster
             && state.isComplete(hasNode: topics == nil)
-        try DatabaseCheck(plan: plan, output: host.output).run(on: database, isNew: !continues)
+        if stored != nil {
+            try DatabaseCheck(plan: plan, output: host.output).run(on: database, isNew: !continues)
+        }
         if continues, let stored { return try claim.assign(to: stored.id) }
         // Another machine with the same host name may use the same path, and therefore the same names of topics.
         if stored == nil, claim.stateID == nil, let topic = try topics?.existing().first {
@@ -139,6 +144,12 @@ struct CopySession {
             host.output.progress([
                 "The state of the earlier copy is missing or incomplete, so each table is copied again. "
                     + "Readers see the earlier rows until then."
+            ])
+        }
+        if claim.stateID == nil, plan.source.address.product == .postgres {
+            host.output.progress([
+                "Tables without a key get REPLICA IDENTITY FULL until --remove. So do all other tables if the user "
+                    + "may not create an event trigger."
             ])
         }
         let id = UUID.random(LinuxEntropy().next).description

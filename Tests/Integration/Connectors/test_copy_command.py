@@ -69,11 +69,10 @@ class Copies:
         self.sql("INSERT INTO later VALUES (1); DROP TABLE archive; ALTER TABLE orders RENAME COLUMN customer TO buyer")
         self.wait_until_copied(copy, "later", "orders")
         copy.wait_for("archive: dropped or excluded")
+        eventually(lambda: self.omissions() == {"archive": "incomplete"}, self.omissions)
         self.assertEqual(copy.interrupt(), 0, copy.output)
         self.assertTrue(has_ended(node))
         self.assertEqual(len(self.copied("archive")[1]), 2)
-        self.run_copy("--once")
-        self.assertEqual(self.omissions(), {"archive": "incomplete"})
 
     def test_a_running_copy_reports_an_outage_of_the_database_and_continues_after_it(self):
         self.sql(SHOP)
@@ -98,7 +97,7 @@ class Copies:
             eventually(lambda nodes=nodes: all(map(has_ended, nodes)), "the end of the node")
         self.run_copy("--once")
         self.assert_copied(*TABLES)
-        self.assertNotRegex((self.state / "copy" / "node.log").read_text(), "(?i)member.*expired")
+        self.assertNotRegex((self.state / "copy" / "node.log").read_text(), "session timed out|sessionExpired")
 
     def test_a_state_without_an_offset_causes_a_new_copy(self):
         self.sql(SHOP)
@@ -108,6 +107,14 @@ class Copies:
         self.sql(CHANGES)
         self.assertIn("each table is copied again", self.run_copy("--once"))
         self.assert_copied(*TABLES)
+
+    def test_a_column_that_was_dropped_after_unread_changes_leaves_the_copy(self):
+        self.sql(SHOP)
+        self.run_copy("--once")
+        self.sql(f"""INSERT INTO orders (id) SELECT seq + 3 FROM {self.numbers(5000)};
+            ALTER TABLE orders DROP COLUMN customer""")
+        self.run_copy("--once")
+        self.assert_copied("orders")
 
     def test_a_unique_index_with_nulls_does_not_stop_its_table(self):
         self.sql("CREATE TABLE codes (code int UNIQUE, n int); INSERT INTO codes VALUES (NULL, 1), (NULL, 1), (1, 2)")
@@ -137,12 +144,18 @@ class Copies:
             ("--exclude-column", "orders.id", "identifies the rows"),
         ):
             self.assertIn(reason, self.run_copy("--once", flag, name, code=1))
+        self.assertEqual([*self.home.iterdir(), *self.directory.glob("lake")], [])
         flags = "--once", "--table", "*s", "--exclude-table", "visits,refunds", "--mask-column", "*.customer"
         self.run_copy(*flags)
         self.assertEqual([path.name for path in (self.lake / self.schema).iterdir()], ["orders"])
         self.assertEqual({row[1] for row in self.copied("orders")[1]} - {"NULL"}, {"********"})
         self.run_copy(*flags, "--exclude-column", f"{self.schema}.orders.total")
         self.assertEqual(self.copied("orders")[0], ["id", "customer"])
+
+    def test_a_missing_database_and_a_missing_password_are_named(self):
+        self.assertIn("does not exist", self.run_copy("--once", code=1, source=self.url() + "x"))
+        del self.environment[self.PASSWORD_VARIABLE]
+        self.assertIn(self.PASSWORD_VARIABLE, self.run_copy("--once", code=1))
 
     def test_hidden_columns_stay_hidden_and_verified_after_renames(self):
         self.sql("""CREATE TABLE people (id int PRIMARY KEY, email varchar(20), pin varchar(20), n int);
@@ -187,12 +200,20 @@ class Copies:
         self.sql(f"{self.LENIENT} INSERT INTO early VALUES (2, {', '.join(odd)})")
         copy = self.follow()
         self.sql(f"{self.LENIENT} INSERT INTO late VALUES (2, {', '.join(odd)})")
-        self.wait_until_copied(copy, "early", "late")
         copy.wait_for("late.c0 is stored as text")
+        eventually(lambda: self.start("--verify").process.wait() == 0, lambda: copy.output)
         self.assertEqual(copy.interrupt(), 0)
         self.sql(f"{self.LENIENT} UPDATE late SET id = id + 2")
         self.run_copy("--once")
         self.assert_copied("early", "late")
+        self.run_copy("--verify")
+
+    def test_a_floating_point_key_and_a_first_table_with_one_row_follow(self):
+        self.sql("CREATE TABLE a (id double precision PRIMARY KEY, n int); INSERT INTO a VALUES (0.5, 1);" + SHOP)
+        self.assertIn("4 of 4 tables follow", self.run_copy("--once"))
+        self.sql("INSERT INTO a VALUES (1.5, 1); UPDATE a SET n = 2; DELETE FROM a WHERE id = 0.5")
+        self.run_copy("--once")
+        self.assert_copied("a")
         self.run_copy("--verify")
 
     def test_the_longest_non_latin_names_are_copied(self):
@@ -236,6 +257,7 @@ class WithPostgreSQL(Copies, PostgreSQLCopyTestCase):
         ("numeric(9, 2)", "1.5", "'NaN'"),
         ("time", "'01:02:03'", "'24:00'"),
         ("timestamp", "'2020-01-02'", "'-infinity'"),
+        ("date", "'2020-01-02'", "'0044-03-15 BC'"),
         ("int[]", "'{1}'", "'{{1},{2}}'"),
     ]
     PARTITIONED = """
@@ -277,13 +299,7 @@ class WithPostgreSQL(Copies, PostgreSQLCopyTestCase):
         self.assertEqual(self.omissions(), {})
 
     def test_a_table_whose_updates_cannot_be_published_changes_only_by_copies_and_no_tag_includes_it(self):
-        self.user = f"user_{self.name}"
-        self.sql(f"""CREATE USER {self.user} REPLICATION PASSWORD 'pw';
-            GRANT CREATE ON DATABASE {self.name} TO {self.user}; GRANT CREATE ON SCHEMA public TO {self.user};
-            SET ROLE {self.user}; {SHOP} {self.PARTITIONED.replace("PRIMARY KEY", "")}""")
-        if self.sql("SELECT current_setting('server_version_num')::int >= 180000") == [["t"]]:
-            self.skipTest("PostgreSQL 18 requires the event trigger, with which the table follows")
-        self.environment["PGPASSWORD"] = "pw"
+        self.create_as_ordinary_user(SHOP + self.PARTITIONED.replace("PRIMARY KEY", ""))
         copy = self.follow()
         self.sql("BEGIN; DELETE FROM readings WHERE id = 1; INSERT INTO readings VALUES (2); COMMIT")
         self.wait_until_copied(copy, "readings")
@@ -350,13 +366,43 @@ class WithPostgreSQL(Copies, PostgreSQLCopyTestCase):
             self.assertEqual(self.copied(folder), (["id"], [[str(number)]]), folder)
 
     def test_once_fails_while_a_table_is_stopped_but_copies_the_other_tables(self):
-        self.sql(f"{SHOP} CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY); INSERT INTO scratch VALUES (1)")
-        output = self.run_copy("--once", code=1)
-        self.assertIn("these tables are stopped: public.scratch.", output)
-        self.assert_copied(*TABLES)
-        self.sql(re.search(r"Run (ALTER TABLE .*), or", output)[1])
+        self.create_as_ordinary_user(SHOP)
         self.run_copy("--once")
+        self.sql(f"{CHANGES}; CREATE TABLE foreign_one AS SELECT 1 AS id; GRANT SELECT ON foreign_one TO {self.user}")
+        output = self.run_copy("--once", code=1)
+        self.assertIn("these tables are stopped: public.foreign_one.", output)
+        self.assert_copied(*TABLES)
+        self.sql(re.search(r"administrator run (.*?)\. After", output)[1])
+        self.run_copy("--once")
+        self.assert_copied("foreign_one")
+
+    def test_an_unlogged_table_is_copied_again_after_a_change(self):
+        self.sql("CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY); INSERT INTO scratch VALUES (1)")
+        copy = self.follow()
+        self.sql("UPDATE scratch SET id = 2")
+        self.wait_until_copied(copy, "scratch")
+        self.assertEqual(copy.interrupt(), 0)
+        self.sql("TRUNCATE scratch")
+        self.assertNotIn("Warning", self.run_copy("--once"))
         self.assert_copied("scratch")
+        self.assertEqual(self.omissions(), {"scratch": "following"})
+
+    def test_a_deferrable_key_and_a_replica_identity_beside_the_key_need_no_further_copies(self):
+        self.sql("""CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE, n int);
+            CREATE TABLE indexed (id int PRIMARY KEY, n int NOT NULL UNIQUE);
+            ALTER TABLE indexed REPLICA IDENTITY USING INDEX indexed_n_key;
+            INSERT INTO deferred VALUES (1, 1), (2, 2); INSERT INTO indexed VALUES (1, 1), (2, 2)""")
+        copy = self.follow()
+        self.sql("UPDATE deferred SET id = 3 - id; UPDATE indexed SET id = id + 5; DELETE FROM indexed WHERE n = 1")
+        self.wait_until_copied(copy, "deferred", "indexed")
+        self.assertNotRegex(copy.output, "stale|Warning")
+
+    def test_a_moved_destination_is_rejected(self):
+        self.sql(SHOP)
+        self.run_copy("--once")
+        original, self.lake = self.lake, self.lake.rename(self.directory / "moved")
+        for flag in "--once", "--remove":
+            self.assertIn(f"made in {original}, and cannot be moved", self.run_copy(flag, code=1))
 
     def test_a_lost_slot_causes_a_new_copy_and_remove_leaves_nothing_in_the_database(self):
         self.sql(SHOP)

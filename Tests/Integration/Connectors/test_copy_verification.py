@@ -46,7 +46,7 @@ class Verifications:
 
     def test_verify_names_a_changed_value_a_missing_row_and_an_extra_row_of_a_stopped_copy(self):
         self.sql(SHOP)
-        self.assert_reports(self.verify(code=1), "orders: not compared", "  The table is missing from the copy.")
+        self.assertIn("There is no copy of this database", self.verify(code=1)[0])
         self.assertEqual([*self.home.iterdir(), *self.directory.glob("lake")], [])
         self.run_copy("--once")
         self.assertEqual(
@@ -187,13 +187,24 @@ class PostgreSQLVerifications(Verifications, PostgreSQLCopyTestCase):
         ("bit(3)", "'101'", "'100'"),
     ]
 
-    def test_verify_reports_a_stopped_table(self):
+    def test_verify_names_the_process_whose_open_transaction_it_waits_for(self):
         self.sql(SHOP)
+        self.follow()
+        with subprocess.Popen(
+            self.server.client(self.name), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        ) as client:
+            print("BEGIN; DELETE FROM orders; SELECT pg_backend_pid();", file=client.stdin, flush=True)
+            process, verification = client.stdout.readline().strip(), self.start("--verify")
+            verification.wait_for(f"database processes: {process}")
+        self.assertEqual(verification.process.wait(), 0, verification.output)
+
+    def test_verify_reports_a_stopped_table(self):
+        self.create_as_ordinary_user(SHOP)
         copy = self.follow()
-        self.sql("CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY)")
+        self.sql(f"CREATE TABLE scratch (id int PRIMARY KEY); GRANT SELECT ON scratch TO {self.user}")
         copy.wait_for("stopped")
         output = "\n".join(self.verify(code=1))
-        self.assertRegex(output, "scratch: .*\n  The table has the state stopped.* is unlogged")
+        self.assertRegex(output, "scratch: .*\n  The table has the state stopped.* cannot be published")
         self.assertIn("visits: equal", output)
         eventually(
             lambda: (
@@ -234,7 +245,7 @@ class MariaDBVerifications(Verifications, MariaDBCopyTestCase):
         with self.writes("UPDATE orders SET total = total + 0.01 WHERE id = 1; DO sleep(0.005);"):
             lines = self.verify(code=1)
         self.assert_reports(lines, "orders: different (3 rows, 1 changed)", "  id=2 differs in customer")
-        self.assertEqual(lines[-1], "The copy differs from the database in 1 of 3 tables.", copy.output)
+        self.assertEqual(lines[-2], "The copy differs from the database in 1 of 3 tables.", copy.output)
 
     def test_verify_fails_if_the_privileges_of_its_user_may_hide_a_table(self):
         self.sql(SHOP)

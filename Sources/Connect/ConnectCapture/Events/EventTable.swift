@@ -41,7 +41,7 @@ package final class EventTable {
             warnings.set(
                 "columnWidened", about: "\(name).\(field.name)",
                 "The column \(name).\(field.name) is stored as \(field.schema.kind == .string ? "text" : "a number"), "
-                    + "because it has had a value that Iceberg's type for \(field.type.name) cannot hold."
+                    + "because Iceberg's type for \(field.type.name) cannot hold all its values, or cannot be a key."
             )
         }
         if settings.copiesTables, topic.utf8.count > SourceTopicName.lengthMax {
@@ -53,8 +53,9 @@ package final class EventTable {
     /// The task then connects again, converts the row anew, and copies the table. Otherwise this method does nothing.
     package func widenIfPossible(_ field: EventField) throws(ConnectError) {
         guard settings.copiesTables, warnings.onTableFailure != nil,
-            settings.widenedColumns.insert(field, of: name)
+            settings.widenedColumns.insert(field.name, ofType: field.type.name, in: name)
         else { return }
+        settings.widenedColumns.tablesToCopy.insert(name.description)
         throw ConnectError(
             .retriable,
             "A value of \(name).\(field.name) does not fit the column's type, so the table is copied again."

@@ -30,11 +30,9 @@ package struct WidenedColumns {
     }
 
     /// Returns false if the column was already widened.
-    mutating func insert(_ field: EventField, of table: TableName) -> Bool {
-        guard entries.insert("\(table).\(field.name) \(field.type.name)").inserted else {
-            return false
-        }
-        tablesToCopy.insert(table.description)
-        return true
+    @discardableResult
+    package mutating func insert(_ column: String, ofType type: String, in table: TableName) -> Bool
+    {
+        entries.insert("\(table).\(column) \(type)").inserted
     }
 }

@@ -110,6 +110,7 @@ package final class CheckRequester {
             for (table, topic) in topics { state.tracker.assumeTopic(topic, of: table) }
             return removed
         }
+        guard !settings.copiesTables else { return }
         for name in Set(removed).subtracting(existing.map(\.description)).sorted() {
             warnings.set(
                 "tableDropped", about: name,

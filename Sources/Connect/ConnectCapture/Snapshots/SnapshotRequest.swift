@@ -188,7 +188,8 @@ extension [SnapshotRequest] {
         else { throw error }
         warnings.set(
             "snapshotFailed",
-            "A requested snapshot has failed: \(error) Correct the cause, and send the signal again."
+            first.copiedTable.map { "The copy of \($0) has failed: \(error)" }
+                ?? "A requested snapshot has failed: \(error) Correct the cause, and send the signal again."
         )
         removeFirst()
     }

@@ -19,6 +19,8 @@ package final class TableCopies {
         let source: Value
         var hasBegun: Bool
         var passHasEvents: Bool
+        /// True while the task streams changes that the first chunk includes, and that are no part of the copy.
+        var awaitsFirstChunk: Bool
     }
 
     private static let pollInterval = Duration.milliseconds(200)
@@ -29,6 +31,10 @@ package final class TableCopies {
 
     /// False if `snapshot.mode` omits the existing rows, which a copy must then omit too.
     package var readsExistingRows = true
+    /// True if a chunk omits the rows that change while the chunk waits for the stream, as in MySQL.
+    package var chunksOmitChangedRows = true
+    /// The tables that only copies write. Their latest copy is a state that they have had, even if another is due.
+    package var unloggedTables: Set<String> = []
     /// Returns a table and the field `source` of a truncate event, or nil if the table is gone.
     package var describe: (TableName) throws -> (EventTable, Value)? = { _ in nil }
     /// The captured tables, by their qualified names.
@@ -118,15 +124,16 @@ package final class TableCopies {
         let names = writer.checks.withState {
             $0.tracker.tablesNeedingCopy + $0.tracker.unlistedTables
         }
-        return Set(names).subtracting(writer.stoppedTables)
+        return Set(names).subtracting(writer.stoppedTables).subtracting(unloggedTables)
     }
 
     // MARK: Headers
 
     /// Prepares the headers before the task queries a part of a snapshot.
     ///
-    /// In a table with a key, the next event begins the copy, even if it is a streamed change, because a chunk omits
-    /// the rows that change while the chunk waits.
+    /// If `chunksOmitChangedRows`, the next event of a table with a key begins the copy, even if it is a streamed
+    /// change. Otherwise the copy begins at the first chunk, because an earlier change may have the columns from before
+    /// a migration.
     ///
     /// - Parameter isListed: False if the table was dropped, or if a signal has removed it from the snapshot.
     func willRead(_ request: SnapshotRequest, isListed: Bool) throws {
@@ -141,12 +148,15 @@ package final class TableCopies {
         reading = try describe(name).map { table, source in
             Reading(
                 request: request.signal, table: table, source: source, hasBegun: hasBegun,
-                passHasEvents: !request.isAtFirstRow)
+                passHasEvents: !request.isAtFirstRow,
+                awaitsFirstChunk: !hasBegun && !chunksOmitChangedRows)
         }
     }
 
     /// Writes a truncate event before the copy of a table without a key. Consumers would otherwise hold each row twice.
     func willWrite(_ request: SnapshotRequest) {
+        inspectRecords()
+        reading?.awaitsFirstChunk = false
         guard let reading, reading.request == request.signal, reading.table.keySchema == nil,
             request.isAtFirstRow
         else { return }
@@ -239,7 +249,7 @@ package final class TableCopies {
 
     private func inspectRecords() {
         defer { inspectedCount = writer.records.count }
-        guard let copy = reading, !copy.passHasEvents,
+        guard let copy = reading, !copy.passHasEvents, !copy.awaitsFirstChunk,
             let first = writer.records.dropFirst(inspectedCount).firstIndex(where: {
                 isEvent($0, of: copy)
             })

@@ -7,6 +7,8 @@ internal import IcebergFormat
 final class CutCommitter {
     /// The time for which one `put` creates tags, so that many idle tables do not delay the next commit.
     private static let taggingTimeMax = Duration.milliseconds(200)
+    /// The same limit for a tag that a verification has requested. The capture task pauses until that tag is published.
+    private static let requestedTaggingTimeMax = Duration.seconds(3)
     private static let readRetryDelay = Duration.seconds(5)
 
     private(set) var schedule = CutSchedule()
@@ -101,11 +103,13 @@ final class CutCommitter {
     // MARK: Tags
 
     private func tagAndPublish() throws(ConnectError) {
-        let deadline = context.uptime + Self.taggingTimeMax
+        let begin = context.uptime
+        var deadline = begin + Self.taggingTimeMax
         while context.uptime < deadline, let step = rounds?.nextStep(now: context.uptime) {
             do throws(ConnectError) {
                 switch step {
                 case .tag(let table, let number, let isRequested):
+                    if isRequested { deadline = begin + Self.requestedTaggingTimeMax }
                     let start = context.uptime
                     let outcome = try tag(table, number: number, isRequested: isRequested)
                     rounds?.didTag(outcome, duration: context.uptime - start, now: context.uptime)

@@ -78,11 +78,13 @@ final class SnapshotReader: SnapshotPart {
             scan = try startNextTable()
             ending = scan == nil ? .last : .lastInTable
         }
+        // The marker `first` would hide from a sink that the only row of a table is also its last.
         source.marker =
             request.kind == .incremental
             ? .incremental
             : SnapshotMarker(
-                isFirst: rows == 0 && current.table.name == firstTable,
+                isFirst: rows == 0 && current.table.name == firstTable
+                    && !writer.settings.common.copiesTables,
                 isFirstInTable: isFirstInTable, ending: ending)
         if isFirstInTable || block?.marker != source.marker {
             let name = current.table.name

@@ -40,10 +40,12 @@ final class CapturedTable {
         isCaptured = try settings.captures(name)
         let isSignalTable = name.description == settings.common.signalTable
         let names = definition.columns.map(\.name)
-        // A key with NULL would stop the table, whereas a sink with copies can follow a table without a key.
+        // A nullable or floating-point key would stop the table, whereas copies can follow a table without a key.
         let omitsKey =
             settings.common.copiesTables
-            && definition.key.contains { definition[$0]?.isOptional == true }
+            && definition.key.compactMap { definition[$0] }.contains {
+                $0.isOptional || $0.kind == .float || $0.kind == .double
+            }
         let key =
             try settings.common.configuredKey(of: name, among: names)
             ?? (omitsKey ? [] : definition.key)

@@ -151,14 +151,29 @@ final class CaptureSession {
         ).read()
         decoder.capturedNames = Dictionary(tables.map { ($0.table.id, $0.table.name) }) { $1 }
         try updateChecks(to: tables, existing: coverage.tables.map(\.name), position: &position)
-        let unobserved = tables.map(\.table).filter {
-            coverage.insertOnly.contains($0.name) || !coverage.isStreamed($0)
-        }
-        unobservedTables = unobserved.map(\.name.description).filter { $0 != settings.signalTable }
-        decoder.unobservedIDs = settings.copiesTables ? Set(unobserved.map(\.id)) : []
+        noteUnobservedTables(among: tables.map(\.table), coverage: coverage)
         watch.didCheck(versions)
         try ReplicationSetup(catalog: catalog).checkActiveSlot()
         if isStandby, stream != nil { try updateTimeline(of: &position) }
+    }
+
+    private func noteUnobservedTables(
+        among tables: [PostgresCatalog.Table], coverage: PublicationCoverage
+    ) {
+        let unlogged = Set(coverage.tables.filter(\.isUnlogged).map(\.rootID))
+        let unobserved = tables.filter {
+            coverage.insertOnly.contains($0.name) || !coverage.isStreamed($0)
+                || unlogged.contains($0.id)
+        }
+        unobservedTables = unobserved.map(\.name.description).filter { $0 != settings.signalTable }
+        guard settings.copiesTables else { return }
+        decoder.unobservedIDs = Set(unobserved.map(\.id))
+        let names = Set(tables.filter { unlogged.contains($0.id) }.map(\.name.description))
+        // The statistics prove nothing about the time before this task.
+        for name in names.subtracting(checks.copies.unloggedTables).sorted() {
+            tableChecks.withState { $0.tracker.requestCopy(of: name) }
+        }
+        checks.copies.unloggedTables = names
     }
 
     /// Makes the tracker account for all DDL before a boundary, and then sets `confirmedBoundary`. Returns true if that

@@ -81,7 +81,7 @@ final class ChangeDecoder {
                 "The delete events and tombstones of \(relation.name) have a wrong key, because its replica identity "
                 + "lacks a column of the key. Set REPLICA IDENTITY FULL."
             // The warning remains after the identity is corrected, because the topic keeps the earlier events.
-            if lacksKey {
+            if lacksKey, !settings.copiesTables {
                 warnings.set("keyNotInReplicaIdentity", about: relation.name.description, warning)
             }
         case "O":
@@ -191,7 +191,7 @@ final class ChangeDecoder {
     /// Returns true, and makes a copy due, if events cannot follow a table. Such a table changes only by copies, so
     /// that no sink shows a part of a transaction.
     private func requestsCopyInsteadOfEvent(_ table: CapturedTable) -> Bool {
-        guard table.lacksGeneratedValues || unobservedIDs.contains(table.relation.id) else {
+        guard table.needsCopies || unobservedIDs.contains(table.relation.id) else {
             return false
         }
         writer.events.checks.requestRepair(

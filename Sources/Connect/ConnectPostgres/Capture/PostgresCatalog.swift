@@ -145,8 +145,9 @@ final class PostgresCatalog {
                 \(sql: settings.copiesTables ? "" : "AND is_published")
             ORDER BY attnum
             """
-        // A key with NULL would stop the table, whereas a sink with copies can follow a table without a key.
-        let withoutNulls = """
+        // A nullable or deferrable key could stop the table, whereas copies can follow a table without a key.
+        let isAlwaysUnique = """
+            AND indimmediate
             AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = indrelid AND NOT attnotnull
                 AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]))
             """
@@ -154,8 +155,9 @@ final class PostgresCatalog {
             SELECT attname, NOT indimmediate FROM (
                 SELECT * FROM pg_index
                 WHERE indrelid = \(Int64(id)) AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
-                    \(sql: settings.copiesTables ? withoutNulls : "")
-                ORDER BY indisprimary DESC, indisreplident DESC, indexrelid LIMIT 1) i
+                    \(sql: settings.copiesTables ? isAlwaysUnique : "")
+                ORDER BY \(sql: settings.copiesTables ? "indisreplident DESC," : "")
+                    indisprimary DESC, indisreplident DESC, indexrelid LIMIT 1) i
             CROSS JOIN unnest(i.indkey::int2[]) WITH ORDINALITY k(number, place)
             JOIN pg_attribute ON attrelid = i.indrelid AND attnum = k.number
             WHERE k.place <= i.indnkeyatts ORDER BY k.place

@@ -91,7 +91,8 @@ struct PublicationCheck {
     func updateWarnings() throws {
         try checkFilters()
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
-        let unpublished = coverage.unpublished.map(\.name.description)
+        // With copies, the task publishes or stops each table, and the stop has its own remedy.
+        let unpublished = settings.copiesTables ? [] : coverage.unpublished.map(\.name.description)
         setWarning("tablesNotPublished", names: unpublished.filter { !stoppedTables.contains($0) })
         {
             "The changes of these tables are not captured, because the publication \(publication) lacks them: "
@@ -99,7 +100,10 @@ struct PublicationCheck {
                 + "For a partitioned table, "
                 + "include its partitions in the filters, or set publish_via_partition_root on the publication."
         }
-        let unlogged = coverage.capturedLeaves.filter(\.isUnlogged).map(\.name.description)
+        // With copies, the task copies an unlogged table again when its statistics show a change.
+        let unlogged =
+            settings.copiesTables
+            ? [] : coverage.capturedLeaves.filter(\.isUnlogged).map(\.name.description)
         setWarning("tablesNotLogged", names: try unlogged + foreignPartitions()) {
             "The changes of these tables are not captured, because unlogged and foreign tables write no WAL: \($0). "
                 + "Run ALTER TABLE with SET LOGGED and request a snapshot, or exclude the tables."

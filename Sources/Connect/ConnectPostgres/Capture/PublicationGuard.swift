@@ -55,7 +55,7 @@ struct PublicationGuard {
             try tables.isEmpty
             ? nil
             : "These partitioned tables need an event trigger: \(tables.map(\.description).abbreviatedList). "
-                + "Have a superuser run these statements: \(script())"
+                + "Have a superuser run these statements:\(settings.copiesTables ? "\n" : " ")\(script())"
         catalog.warnings.set("publicationGuardMissing", warning)
     }
 

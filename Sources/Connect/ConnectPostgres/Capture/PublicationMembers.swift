@@ -130,7 +130,9 @@ final class PublicationMembers {
                     "The partitioned table \(root.name) is not published, because the user may not create an "
                     + "event trigger. Without the trigger, a new partition could make PostgreSQL reject updates.",
                 remedy:
-                    "Have a superuser run the statements in the task's warning about the event trigger."
+                    settings.copiesTables
+                    ? "Have a superuser run the statements that the copy's warning about the event trigger lists."
+                    : "Have a superuser run the statements in the task's warning about the event trigger."
             )
         }
         try PublicationGuard(catalog: catalog).warn(ifNeededFor: roots.map(\.name))
@@ -251,7 +253,7 @@ final class PublicationMembers {
     }
 
     private func stopUnloggedTables(among tables: [Table]) throws {
-        guard settings.stopsTables else { return }
+        guard settings.stopsTables, !settings.copiesTables else { return }
         for table in tables where try table.isUnlogged && settings.common.captures(table.name) {
             writer?.stop(
                 table.name, because: "The table \(table.name) is unlogged, so it writes no WAL.",

@@ -152,7 +152,8 @@ final class SnapshotReader: SnapshotPart {
 
     private func writeHeldRow(ending: SnapshotMarker?) throws {
         guard let scan = held.scan else { return }
-        let isFirst = rows == 0 && scan.table.name == firstTable
+        // The marker `first` would hide from a sink that the only row of a table is also its last.
+        let isFirst = rows == 0 && scan.table.name == firstTable && !settings.copiesTables
         let marker: SnapshotMarker =
             request.kind == .incremental
             ? .incremental

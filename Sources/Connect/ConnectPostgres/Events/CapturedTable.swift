@@ -17,8 +17,9 @@ final class CapturedTable {
     /// The last transaction that has inserted a row. It is recorded only if the key is deferrable.
     var lastInsertingTransaction: UInt32?
 
-    /// True if events need generated values that the stream lacks, and that no query can find by the row's key.
-    private(set) var lacksGeneratedValues = false
+    /// True if the stream cannot describe the table's changes with `verification.mode=copy`, because it lacks the key,
+    /// or lacks generated values that no query can find by the key.
+    private(set) var needsCopies = false
 
     var name: TableName { relation.name }
 
@@ -57,9 +58,14 @@ final class CapturedTable {
         where try column.isIncluded(in: name, settings.common) || key.contains(column.name) {
             let known =
                 definition[column.name] ?? TableDefinition.Column(column: column, isRequired: false)
+            let type = types[index].name
+            // Iceberg's keys cannot be floating-point numbers.
+            if settings.copiesTables, ["float4", "float8"].contains(type), key.contains(column.name)
+            {
+                settings.common.widenedColumns.insert(column.name, ofType: type, in: name)
+            }
             let mapping: TypeMapper.Mapping? =
-                settings.common.widenedColumns.contains(
-                    column.name, ofType: types[index].name, in: name)
+                settings.common.widenedColumns.contains(column.name, ofType: type, in: name)
                 ? (.string, .string)
                 : mapper.map(
                     types[index], modifier: column.typeModifier,
@@ -85,7 +91,7 @@ final class CapturedTable {
             name, fields: fields, key: key, sourceSchema: EventSchemas.source,
             environment: (settings.common, warnings))
         try selectReselectedColumns(settings)
-        selectUnpublishedColumns(key: key, definition: definition)
+        if settings.copiesTables { selectUnpublishedColumns(key: key, definition: definition) }
         warnOfAmbiguousKey(key, definition: definition)
         warnOfIncompleteKey(key, definition: definition)
     }
@@ -101,15 +107,15 @@ final class CapturedTable {
     }
 
     private func selectUnpublishedColumns(key: [String], definition: TableDefinition) {
-        guard relation.unpublishedCount > 0 else { return }
         let indexes = events.valueFields.map(\.index).filter {
             $0 >= columns.count - relation.unpublishedCount
         }
         reselectedIndexes.formUnion(indexes)
-        let hasLookupKey = !key.isEmpty && key == definition.orderingKey && identityContainsKey
-        lacksGeneratedValues =
-            definition.key.contains { definition[$0]?.isUnpublished == true }
-            || (!indexes.isEmpty && (!hasLookupKey || hasDeferrableKey))
+        let hasLookupKey = !key.isEmpty && key == definition.orderingKey
+        needsCopies =
+            !identityContainsKey
+            || definition.key.contains { definition[$0]?.isUnpublished == true }
+            || (!indexes.isEmpty && !hasLookupKey)
     }
 
     /// Appends the cells that a streamed tuple lacks. A new row's values are then read like unchanged TOAST values.

@@ -50,10 +50,10 @@ extension ValueDecoder {
     /// Returns the value to use for a required column that an old row omits because it is not in the replica identity.
     func missingColumnValue(schema: Schema) -> Value {
         guard schema.defaultValue.isNull else { return schema.defaultValue }
-        if case .finite(let decoder) = self { return decoder.missingColumnValue(schema: schema) }
+        if case .ordinary(let decoder) = self { return decoder.missingColumnValue(schema: schema) }
         let text =
             switch self {
-            case .string, .unknown, .bits, .hstore, .finite: ""
+            case .string, .unknown, .bits, .hstore, .ordinary: ""
             case .bytea: #"\x"#
             case .date, .timestamp, .zonedTimestamp: "1970-01-01"
             case .time, .zonedTime, .interval: "00:00:00"

@@ -115,7 +115,7 @@ struct TypeMapper {
             guard settings.copiesTables, !["timetz", "interval"].contains(type.name) else {
                 return mapping
             }
-            return mapping.map { ($0.schema, .finite($0.decoder)) }
+            return mapping.map { ($0.schema, .ordinary($0.decoder)) }
         }
     }
 

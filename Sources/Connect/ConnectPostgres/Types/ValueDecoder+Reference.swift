@@ -18,7 +18,7 @@ extension ValueDecoder {
         // These cases handle `numeric` columns. The pattern `[NI]` excludes NaN and Infinity.
         case .decimal, .variableScaleDecimal, .decimalText, .float64:
             return (.number, "CASE WHEN \(column)::text !~ '[NI]' THEN \(column) END")
-        case .finite(let decoder): return decoder.reference(ofColumn: column)
+        case .ordinary(let decoder): return decoder.reference(ofColumn: column)
         case .money: return (.number, "\(column)::numeric")
         case .date: return (.days, ifFinite(days(column)))
         case .time: return (.duration, microseconds(column))

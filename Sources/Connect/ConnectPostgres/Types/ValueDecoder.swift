@@ -26,8 +26,8 @@ enum ValueDecoder {
     case hstore(asMap: Bool)
     case extended(ExtensionType)
     indirect case array(ValueDecoder, dropsBounds: Bool)
-    /// A date or a time that must be neither infinite nor 24:00, because Iceberg's types lack these values.
-    indirect case finite(ValueDecoder)
+    /// A date or a time that all readers of Iceberg can hold: not infinite, not 24:00, and in the years 1 to 9999.
+    indirect case ordinary(ValueDecoder)
 
     /// Decodes a column's text. Returns nil if `schema` cannot represent the value, such as NaN as a decimal.
     func decode(_ text: ArraySlice<UInt8>, schema: Schema) -> Value? {
@@ -59,13 +59,18 @@ enum ValueDecoder {
         case .point: Self.decodePoint(text, schema)
         case .hstore(let asMap): HStore(text).map { asMap ? .map($0.entries) : .string($0.json) }
         case .extended(let type): type.decode(text, schema: schema)
-        case .finite(let decoder):
-            text.last == UInt8(ascii: "y") || text.starts(with: "24:".utf8)
-                ? nil : decoder.decode(text, schema: schema)
+        case .ordinary(let decoder):
+            Self.isOrdinary(text) ? decoder.decode(text, schema: schema) : nil
         case .array(_, dropsBounds: false) where text.first == UInt8(ascii: "["): nil
         case .array(let element, _):
             schema.valueSchema.flatMap { element.decode(array: text, elementSchema: $0) }
         }
+    }
+
+    private static func isOrdinary(_ text: ArraySlice<UInt8>) -> Bool {
+        // The special values end with `infinity` or `BC`.
+        text.last ?? 0 <= UInt8(ascii: "9") && !text.starts(with: "24:".utf8)
+            && text.prefix(5).contains { $0 == UInt8(ascii: "-") || $0 == UInt8(ascii: ":") }
     }
 
     private static let specialDecimals = [

@@ -8,6 +8,9 @@ package protocol ConsistentTableReader: CapturedTableReader {
     /// - Parameter needsPosition: True if the result must have the snapshot's position. In PostgreSQL, the position
     ///   needs a free replication slot for a moment, and a wait for the running transactions.
     func beginSnapshot(needsPosition: Bool) throws(ConnectError) -> DatabaseSnapshot
+
+    /// Returns the open transactions for which a snapshot with a position would wait, each with the ID of its process.
+    func blockingTransactions() throws(ConnectError) -> [String: String]
 }
 
 /// A snapshot that a `ConsistentTableReader` holds open.

@@ -67,8 +67,7 @@ package final class EmbeddedWorker {
             trace.firstRange(of: "Exception: ").map { String(trace[$0.upperBound...]) } ?? trace
         }
         guard let metrics = worker.metrics.snapshot[task] else { return report }
-        let ofTables = Set(metrics.tableWarnings)
-        report.warnings = metrics.activity.warnings.filter { !ofTables.contains($0) }
+        report.warnings = metrics.otherWarnings
         report.tables = metrics.sinkTables.tables(atMost: .max)
         report.unreadOffsets = metrics.sinkTables.unreadOffsets
         report.retryCause =

@@ -108,8 +108,11 @@ final class WorkerMetrics: Sendable {
         private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]
 
         var callRetryCause: String? { retryCauses.call }
-        /// The warnings that repeat the states of captured tables and of a sink's tables.
-        var tableWarnings: [String] { ["tables", "commits"].flatMap { warnings[$0] ?? [] } }
+        /// The warnings, except for those that repeat the states of captured tables and of a sink's tables.
+        var otherWarnings: [String] {
+            warnings.filter { !["tables", "commits"].contains($0.key) }.sorted { $0.key < $1.key }
+                .flatMap(\.value)
+        }
 
         fileprivate mutating func copyWarningsToActivity() {
             let all = warnings.sorted { $0.key < $1.key }.flatMap(\.value)

@@ -164,7 +164,9 @@ extension PublishedCut {
         }
         let lines =
             ["-- The tables at the tag \(tag). Run this file again for a newer tag."] + definitions
-            + dropped.map { "DROP VIEW IF EXISTS \(view($0));" }
+            + dropped.map {
+                "DROP VIEW IF EXISTS \(view($0)); -- The JSON file beside this one has the reason."
+            }
         return lines.joined(separator: "\n") + "\n"
     }
 }

@@ -48,6 +48,12 @@ final class DestinationClaim {
                     + "If that database has only moved, delete \(location), and its tables are copied again."
             )
         }
+        if let original = stored["location"], original != destination.location {
+            throw ToolFailure.failed(
+                "This copy was made in \(original), and cannot be moved, because Iceberg stores absolute paths. Move "
+                    + "it back, or end it by running --remove with \(original), and start a new copy."
+            )
+        }
         guard stored["lease"] != nil, stored["state"] != stateID else { return }
         let deadline = context.uptime + Self.leaseDuration
         while context.uptime < deadline {
@@ -104,7 +110,7 @@ final class DestinationClaim {
         nextRenewal = context.uptime + Self.renewalInterval
         var next = Properties([
             "version": Self.formatVersion, "source": context.plan.source.identity, "state": stateID,
-            "machine": context.plan.machine,
+            "machine": context.plan.machine, "location": destination.location,
         ])
         if !destination.isLocal { next["lease"] = String(LinuxEntropy().next()) }
         let bytes = SharedBytes(utf8: next.text)

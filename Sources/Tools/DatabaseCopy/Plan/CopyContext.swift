@@ -40,11 +40,24 @@ final class CopyContext: ConnectorContext, Sendable {
 
     func openDatabase() throws -> any CapturedDatabase {
         let address = plan.source.address
-        return address.product == .postgres
-            ? try PostgresDatabase(properties: plan.captureSettings, cancellation: interruption)
-            : try MySQLDatabase(
-                properties: plan.captureSettings, database: address.database,
-                cancellation: interruption)
+        return try connecting { () -> any CapturedDatabase in
+            address.product == .postgres
+                ? try PostgresDatabase(properties: plan.captureSettings, cancellation: interruption)
+                : try MySQLDatabase(
+                    properties: plan.captureSettings, database: address.database,
+                    cancellation: interruption)
+        }
+    }
+
+    /// Adds the command's own advice to the error of an attempt to connect to the database.
+    func connecting<Connection>(_ connect: () throws -> Connection) throws -> Connection {
+        do { return try connect() } catch let error as ConnectError where error.kind != .interrupted
+        {
+            let advice = plan.source.advice(afterConnectionError: error.message)
+            throw ConnectError(
+                error.kind, error.message,
+                remedy: [error.remedy, advice].compactMap { $0 }.joined(separator: " "))
+        }
     }
 
     /// Returns the catalog for reading.

@@ -196,6 +196,7 @@ struct CopyPlan: Sendable {
             "database.include.list": "(?-i)" + TableSelection.literal(source.address.database),
             "database.ssl.mode": modes[source.address.tlsMode] ?? source.address.tlsMode.rawValue,
             "schema.history.internal.kafka.topic": historyTopic, "include.schema.changes": "false",
+            "connect.timeout.ms": "10000",
         ]
     }
 

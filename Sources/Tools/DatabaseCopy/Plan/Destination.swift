@@ -15,6 +15,10 @@ struct Destination: Sendable {
     /// The file of the `DestinationClaim`.
     var claimLocation: String { location + "/martlet-copy.properties" }
 
+    var missingCopy: ToolFailure {
+        .failed("There is no copy of this database in \(location). Check the destination.")
+    }
+
     init(_ text: String, environment: [String: String]) throws(ToolFailure) {
         guard text.firstRange(of: "://") != nil else {
             location = try Self.absolutePath(text)

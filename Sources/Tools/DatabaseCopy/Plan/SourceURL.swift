@@ -52,7 +52,11 @@ struct SourceURL: Sendable {
         } catch {
             throw .usage(error.description.replacing("The JDBC URL", with: "SOURCE"))
         }
-        guard address.hosts.count == 1, !address.database.isEmpty, !location.contains("@") else {
+        guard !address.database.isEmpty || location.contains("@") else {
+            throw .usage(
+                "SOURCE must end with the name of a database, as in postgres://app@db/shop.")
+        }
+        guard address.hosts.count == 1, !location.contains("@") else {
             throw .usage(
                 "SOURCE must name one host and a database. Percent-encode the characters / ? @ in a password."
             )
@@ -65,6 +69,17 @@ struct SourceURL: Sendable {
         if !isPostgres {
             address.password = address.password ?? environment["MYSQL_PWD"] ?? options["password"]
         }
+    }
+
+    /// Returns the sentence that a failed connection needs beside the driver's message.
+    func advice(afterConnectionError message: String) -> String {
+        let lacksPassword = ["no password supplied", "using password: NO"].contains {
+            message.firstRange(of: $0) != nil
+        }
+        guard lacksPassword else { return "SOURCE is \(identity)." }
+        return address.product == .postgres
+            ? "Put the password into PGPASSWORD or ~/.pgpass."
+            : "Put the password into MYSQL_PWD or ~/.my.cnf."
     }
 
     /// The server and the database, without the user.

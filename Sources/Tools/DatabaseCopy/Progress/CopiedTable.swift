@@ -25,9 +25,13 @@ struct CopiedTable: Equatable {
 
     /// - Parameters:
     ///   - stop: The reason why the capture task has stopped the table, if it has.
+    ///   - cause: The reason why the capture task is going to copy the table again, if it is known.
     ///   - isCopyDue: True if the capture task is going to copy the table.
     ///   - idleTime: For how long the table has not taken records although no snapshot ran and none was unread.
-    init(sink: SinkTableStatus?, stop: String?, isCopyDue: Bool, idleTime: Duration) {
+    init(
+        sink: SinkTableStatus?, stop: String?, cause: String? = nil, isCopyDue: Bool,
+        idleTime: Duration
+    ) {
         takesRecords = stop == nil && (sink?.state == .following || sink?.state == .copying)
         let isOverdue =
             idleTime > (sink?.state == .stopped ? Self.timeouts.stopped : Self.timeouts.other)
@@ -35,11 +39,13 @@ struct CopiedTable: Equatable {
             (state, reason) = (.stopped, stop)
         } else if takesRecords {
             let isFirst = sink?.state == .copying || sink?.lastCommit == nil
-            (state, reason) = (isFirst ? .copying : isCopyDue ? .copyingAgain : .following, nil)
+            state = isFirst ? .copying : isCopyDue ? .copyingAgain : .following
+            reason = state == .copyingAgain ? cause : nil
         } else if isOverdue || (sink?.state == .stopped && sink?.source == nil) {
             (state, reason) = (.stopped, sink?.reason ?? "The table's copy has not arrived.")
         } else {
-            (state, reason) = (sink == nil ? .waiting : .copyingAgain, nil)
+            state = sink == nil ? .waiting : sink?.lastCommit == nil ? .copying : .copyingAgain
+            reason = state == .copyingAgain ? cause : nil
         }
     }
 }

@@ -118,7 +118,7 @@ final class CopyMonitor {
         }
         guard let checks = worker.checks(of: plan.captureName) else { return .waiting }
         let capture = checks.withState { $0 }
-        let tables = tableStates(capture: capture, sink: sink)
+        let tables = tableStates(capture: capture, causes: checks.staleTables, sink: sink)
         output.show(tables)
         try limitBacklogs(of: tables, sink: sink, checks: checks)
         if round == nil {
@@ -185,8 +185,8 @@ final class CopyMonitor {
         for (topic, name) in candidates
         where (ends[topic] ?? 0) - (committed.offsets[topic] ?? 0) > Self.stoppedBacklogMax {
             let reason =
-                "The table's changes are no longer read, because they would fill the disk. Remove this cause, and "
-                + "run the command again: \(tables[name]?.reason ?? "")"
+                "The table's changes are no longer read, because they would fill the disk. "
+                + (tables[name]?.reason ?? "")
             checks.withState { $0.tracker.stop(name, because: reason) }
         }
     }
@@ -254,7 +254,9 @@ final class CopyMonitor {
         SourceTopicName.table(ofTopic: topic, prefix: plan.name).map { "\($0.schema).\($0.table)" }
     }
 
-    private func tableStates(capture: TableChecks.State, sink: EmbeddedWorker.Report) -> [String:
+    private func tableStates(
+        capture: TableChecks.State, causes: [String: String], sink: EmbeddedWorker.Report
+    ) -> [String:
         CopiedTable]
     {
         var statuses: [String: SinkTableStatus] = [:]
@@ -268,7 +270,7 @@ final class CopyMonitor {
         for (name, progress) in capture.tracker.copyProgress {
             let status = statuses[name]
             let table = CopiedTable(
-                sink: status, stop: stops[name], isCopyDue: progress.isDue,
+                sink: status, stop: stops[name], cause: causes[name], isCopyDue: progress.isDue,
                 idleTime: now - (idleSince[name] ?? now))
             // Until the sink lists a table, the sink may be busy with the records of other tables.
             let partitions = status?.partitions ?? Array(sink.unreadOffsets.keys)

@@ -24,13 +24,16 @@ struct CopyOutput {
     mutating func show(_ current: [String: CopiedTable]) {
         for (name, table) in current.sorted(by: { $0.key < $1.key })
         where table.state != .waiting
-            && (table.state, table.reason) != (
-                tables[name]?.state ?? .waiting, tables[name]?.reason
-            )
+            && (table.state != tables[name]?.state
+                || (table.hasFailed && table.reason != tables[name]?.reason))
         {
-            line("\(name): \(table.state.rawValue)" + (table.reason.map { ". \($0)" } ?? ""))
+            line(
+                "\(name): \(table.state.rawValue)" + (table.reason.map { ". \($0)" } ?? "")
+                    + (table.hasFailed
+                        ? " After you have removed the cause, run this command again." : ""))
         }
-        for name in tables.keys.sorted() where current[name] == nil {
+        for name in tables.keys.sorted()
+        where current[name] == nil && tables[name]?.state != .waiting {
             line("\(name): dropped or excluded. Its copy stays.")
         }
         tables = current

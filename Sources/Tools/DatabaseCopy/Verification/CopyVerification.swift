@@ -30,7 +30,8 @@ struct CopyVerification {
 
     /// Prints the result for each table, and returns the exit code.
     func run() throws -> Int32 {
-        let reader = try context.openTables()
+        let reader = try context.connecting(context.openTables)
+        guard try DestinationClaim.exists(context) else { throw plan.destination.missingCopy }
         // A table that the user cannot see would not be compared.
         if try reader.mayHideTables() {
             try DatabaseCheck(plan: plan, output: output)
@@ -56,9 +57,10 @@ struct CopyVerification {
         }
         output.line(
             "The copy differs from the database in \(differing.count) of \(tables.count) tables.")
-        if let cause = versions.causeOfLag {
-            output.line("\(cause) The copy may therefore only lack the latest changes.")
-        }
+        output.line(
+            versions.causeOfLag.map { "\($0) The copy may therefore only lack the latest changes." }
+                ?? "Check that the flags equal those of the copy. To repair a table that is following, stop the copy, "
+                + "delete the table's folder, and run the copy again.")
         return ExitCode.failure
     }
 
@@ -66,7 +68,7 @@ struct CopyVerification {
         var cause = "No copy is running with the state directory \(plan.state.path)."
         if try plan.state.isInUse() {
             do {
-                let cut = try CutRequester(context).cut(for: reader)
+                let cut = try CutRequester(context, output: output).cut(for: reader)
                 return ComparedVersions(
                     snapshotIDs: Dictionary(cut.tables.map { ($0.identifier, $0.snapshotID) }) {
                         $1

@@ -72,6 +72,8 @@ struct CutChannel {
         response = current
     }
 
+    func remove() throws { if files.exists(folder) { try files.removeTree(folder) } }
+
     private func read(_ name: String) throws -> Properties? {
         let path = "\(folder)/\(name)"
         return files.exists(path) ? try Properties(parsing: files.propertiesText(of: path)) : nil

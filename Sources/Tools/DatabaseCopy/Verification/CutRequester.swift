@@ -15,16 +15,19 @@ struct CutRequester {
     private static let pauseLimit = Duration.seconds(60)
     /// The limit on the wait until the copy has applied all changes before the snapshot.
     private static let catchUpLimit = Duration.seconds(300)
+    /// The wait for open transactions after which the command names their processes.
+    private static let noticeDelay = Duration.seconds(2)
     /// The limit on the wait for the copies of stale tables.
     private static let copyLimit = Duration.seconds(60)
     /// The limit on the wait for a stopped table. The sink also stops a table briefly before its copy.
     private static let stopLimit = Duration.seconds(10)
 
     private let context: CopyContext
+    private let output: ToolOutput
     private let channel: CutChannel
 
-    init(_ context: CopyContext) {
-        (self.context, channel) = (context, CutChannel(context.plan.state))
+    init(_ context: CopyContext, output: ToolOutput) {
+        (self.context, self.output, channel) = (context, output, CutChannel(context.plan.state))
     }
 
     /// Returns the tag that has the rows of the snapshot that `reader` holds afterwards. If the tag omits tables whose
@@ -56,11 +59,28 @@ struct CutRequester {
     private func requestCut(for reader: any ConsistentTableReader) throws -> PublishedCut {
         let lock = try wait(for: "another verification", atMost: Self.catchUpLimit, channel.lock)
         defer { lock.release() }
+        try awaitOpenTransactions(of: reader)
         for _ in 0..<Self.attemptsMax {
             if let cut = try attempt(with: reader) { return cut }
         }
         throw ToolFailure.failed(
             "The running copy has passed the position of \(Self.attemptsMax) snapshots in a row.")
+    }
+
+    /// Waits for the transactions that are open now, so that the copy does not have to pause for them.
+    private func awaitOpenTransactions(of reader: any ConsistentTableReader) throws {
+        let open = try reader.blockingTransactions()
+        var noticeTime: Duration? = context.uptime + Self.noticeDelay
+        _ = try wait(for: "open transactions", atMost: Self.pauseLimit) { () -> Bool? in
+            let processes = try reader.blockingTransactions().filter { open[$0.key] != nil }.values
+            guard !processes.isEmpty else { return true }
+            guard let time = noticeTime, context.uptime >= time else { return nil }
+            noticeTime = nil
+            output.error(
+                "Waiting for the open transactions of these database processes: "
+                    + processes.sorted().joined(separator: ", "))
+            return nil
+        }
     }
 
     /// Returns nil if the capture task has passed the snapshot's position.

@@ -131,6 +131,15 @@ class PostgreSQLCopyTestCase(CopyTestCase):
         cls.server = PostgreSQL(PORT_BASE + 50)
         cls.addClassCleanup(cls.server.stop)
 
+    def create_as_ordinary_user(self, statements):
+        """Runs statements as a new user without superuser rights, with which the copy then logs in."""
+        if self.sql("SELECT current_setting('server_version_num')::int >= 180000") == [["t"]]:
+            self.skipTest("PostgreSQL 18 requires the event trigger")
+        self.user, self.environment["PGPASSWORD"] = f"user_{self.name}", "pw"
+        self.sql(f"""CREATE USER {self.user} REPLICATION PASSWORD 'pw';
+            GRANT CREATE ON DATABASE {self.name} TO {self.user}; GRANT CREATE ON SCHEMA public TO {self.user};
+            SET ROLE {self.user}; {statements}""")
+
     @staticmethod
     def numbers(count):
         """Returns a table expression with the numbers from 1 to `count` in the column `seq`."""
