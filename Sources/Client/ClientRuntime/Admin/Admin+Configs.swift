@@ -142,23 +142,7 @@ extension Admin {
         of resource: ConfigResource, _ changes: [ConfigChange], validateOnly: Bool = false,
         through forwarder: BrokerID? = nil
     ) async throws(ClientError) {
-        var entry = IncrementalAlterConfigsRequest.AlterConfigsResource()
-        entry.resourceType = resource.kind.rawValue
-        entry.resourceName = resource.name
-        entry.configs = changes.map { change in
-            var config = IncrementalAlterConfigsRequest.AlterableConfig()
-            switch change {
-            case .set(let name, let value):
-                (config.name, config.configOperation, config.value) = (name, 0, value)
-            case .delete(let name):
-                (config.name, config.configOperation, config.value) = (name, 1, nil)
-            case .append(let name, let value):
-                (config.name, config.configOperation, config.value) = (name, 2, value)
-            case .subtract(let name, let value):
-                (config.name, config.configOperation, config.value) = (name, 3, value)
-            }
-            return config
-        }
+        let entry = Self.entry(for: resource, changes)
         var request = IncrementalAlterConfigsRequest()
         request.resources = [entry]
         request.validateOnly = validateOnly
@@ -184,6 +168,52 @@ extension Admin {
             else { throw error }
             try await alterConfigs(request, at: broker)
         }
+    }
+
+    /// Changes the configs of many topics with few requests, and makes one attempt for each topic.
+    ///
+    /// - Returns: The changes that the controller has not accepted. The caller passes each of them to `alterConfigs`,
+    ///   which retries the change and throws its error.
+    public func attemptConfigChanges(
+        _ changes: [(topic: Identifier, changes: [ConfigChange])], validateOnly: Bool = false
+    ) async throws(ClientError) -> [(topic: Identifier, changes: [ConfigChange])] {
+        var accepted: Set<Identifier> = []
+        for start in stride(from: 0, to: changes.count, by: Self.resourcesPerRequest) {
+            var request = IncrementalAlterConfigsRequest()
+            request.validateOnly = validateOnly
+            request.resources = changes[start...].prefix(Self.resourcesPerRequest).map {
+                Self.entry(for: ConfigResource(.topic, $0.topic), $0.changes)
+            }
+            let results = try await send(request, to: .controller).message.responses
+            accepted.formUnion(results.filter { $0.errorCode == .none }.map(\.resourceName))
+        }
+        return changes.filter { !accepted.contains($0.topic) }
+    }
+
+    /// Changes the configs of many topics with few requests. Throws the error of the first topic that fails.
+    public func alterTopicConfigs(
+        _ changes: [(topic: Identifier, changes: [ConfigChange])], validateOnly: Bool = false
+    ) async throws(ClientError) {
+        for (topic, changes) in try await attemptConfigChanges(changes, validateOnly: validateOnly)
+        {
+            try await alterConfigs(
+                of: ConfigResource(.topic, topic), changes, validateOnly: validateOnly)
+        }
+    }
+
+    private static func entry(
+        for resource: ConfigResource, _ changes: [ConfigChange]
+    ) -> IncrementalAlterConfigsRequest.AlterConfigsResource {
+        let configs = changes.map { change -> IncrementalAlterConfigsRequest.AlterableConfig in
+            switch change {
+            case .set(let name, let value): .init(name: name, configOperation: 0, value: value)
+            case .delete(let name): .init(name: name, configOperation: 1, value: nil)
+            case .append(let name, let value): .init(name: name, configOperation: 2, value: value)
+            case .subtract(let name, let value): .init(name: name, configOperation: 3, value: value)
+            }
+        }
+        return .init(
+            resourceType: resource.kind.rawValue, resourceName: resource.name, configs: configs)
     }
 
     private func alterConfigs(

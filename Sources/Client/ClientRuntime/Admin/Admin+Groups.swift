@@ -59,33 +59,41 @@ extension Admin {
     ) async throws(ClientError) -> GroupDescription {
         try await withCoordinator(of: id, "describing group \(id)") {
             node, remaining throws(ClientError) -> GroupDescription in
-            if let group = try await consumerGroup(
-                id, history: history, at: node, within: remaining)
-            {
-                return group
+            var found = try await consumerGroups(
+                [id], history: history, at: node, within: remaining)
+            if found.isEmpty {
+                found = try await classicGroups([id], history: history, at: node, within: remaining)
             }
-            return try await classicGroup(id, history: history, at: node, within: remaining)
+            return try Self.onlyGroup(in: Array(found.values)).get()
         }
     }
 
-    /// Describes a KIP-848 group. Returns nil if the group has another type or the broker does not support the API.
-    private func consumerGroup(
-        _ id: Identifier, history: Bool, at node: NodeDescription,
-        within remaining: Duration
-    ) async throws(ClientError) -> GroupDescription? {
+    /// Describes KIP-848 groups. Omits a group of another type, and all groups if the broker does not support the API.
+    func consumerGroups(
+        _ ids: [Identifier], history: Bool, at node: NodeDescription, within remaining: Duration
+    ) async throws(ClientError) -> [Identifier: Result<GroupDescription, ClientError>] {
         var request = ConsumerGroupDescribeRequest()
-        request.groupIDs = [id]
+        request.groupIDs = ids
         request.includeHistory = history
         let response: ConsumerGroupDescribeResponse
         do {
             response = try await send(request, to: .node(node.id), within: remaining).message
         } catch .unsupportedVersion {
-            return nil
+            return [:]
         }
-        guard let group = response.groups.first else { return nil }
-        if group.errorCode == .groupIdNotFound || group.errorCode == .unsupportedVersion {
-            return nil
+        var found: [Identifier: Result<GroupDescription, ClientError>] = [:]
+        for group in response.groups
+        where group.errorCode != .groupIdNotFound && group.errorCode != .unsupportedVersion {
+            found[group.groupID] = Result { () throws(ClientError) in
+                try Self.description(of: group, at: node)
+            }
         }
+        return found
+    }
+
+    private static func description(
+        of group: ConsumerGroupDescribeResponse.DescribedGroup, at node: NodeDescription
+    ) throws(ClientError) -> GroupDescription {
         try group.errorCode.check(group.errorMessage)
         func partitions(
             _ assignment: ConsumerGroupDescribeResponse.Assignment
@@ -102,7 +110,8 @@ extension Admin {
                 isUpgraded: member.memberType < 0 ? nil : member.memberType == 1)
         }
         return try GroupDescription(
-            id: id, isClassic: false, state: group.groupState, assignor: group.assignorName,
+            id: group.groupID, isClassic: false, state: group.groupState,
+            assignor: group.assignorName,
             epoch: group.groupEpoch, targetEpoch: group.assignmentEpoch,
             members: members.sorted { $0.id < $1.id }, coordinator: node
         ).addingRebalances(in: group.encodedHistory)
@@ -116,15 +125,23 @@ extension Admin {
         return group
     }
 
-    private func classicGroup(
-        _ id: Identifier, history: Bool, at node: NodeDescription,
-        within remaining: Duration
-    ) async throws(ClientError) -> GroupDescription {
+    func classicGroups(
+        _ ids: [Identifier], history: Bool, at node: NodeDescription, within remaining: Duration
+    ) async throws(ClientError) -> [Identifier: Result<GroupDescription, ClientError>] {
         var request = DescribeGroupsRequest()
-        request.groups = [id]
+        request.groups = ids
         request.includeHistory = history
         let response = try await send(request, to: .node(node.id), within: remaining).message
-        let group = try Self.onlyGroup(in: response.groups)
+        return response.groups.reduce(into: [:]) { found, group in
+            found[group.groupID] = Result { () throws(ClientError) in
+                try Self.description(of: group, at: node)
+            }
+        }
+    }
+
+    private static func description(
+        of group: DescribeGroupsResponse.DescribedGroup, at node: NodeDescription
+    ) throws(ClientError) -> GroupDescription {
         try group.errorCode.check(group.errorMessage)
         // Before version 6, brokers report a nonexistent group as `Dead`.
         if group.groupState == "Dead", group.members.isEmpty {
@@ -137,7 +154,8 @@ extension Admin {
                 epoch: nil, target: nil, isUpgraded: nil)
         }
         return try GroupDescription(
-            id: id, isClassic: true, state: group.groupState, assignor: group.protocolData.text,
+            id: group.groupID, isClassic: true, state: group.groupState,
+            assignor: group.protocolData.text,
             epoch: nil, targetEpoch: nil, members: members.sorted { $0.id < $1.id },
             coordinator: node
         ).addingRebalances(in: group.encodedHistory)
@@ -152,17 +170,14 @@ extension Admin {
     public func deleteGroups(
         _ ids: [Identifier]
     ) async -> [(id: Identifier, failure: ClientError?)] {
+        let deleted = await sendToCoordinators(of: ids, delete)
         var results: [(id: Identifier, failure: ClientError?)] = []
         for id in ids {
             do {
-                try await withCoordinator(of: id, "deleting group \(id)") {
-                    node, remaining throws(ClientError) -> Void in
-                    var request = DeleteGroupsRequest()
-                    request.groupsNames = [id]
-                    let response = try await send(request, to: .node(node.id), within: remaining)
-                        .message
-                    for result in response.results {
-                        try result.errorCode.check(result.errorMessage)
+                if deleted[id] == nil {
+                    try await withCoordinator(of: id, "deleting group \(id)") {
+                        node, remaining throws(ClientError) -> Void in
+                        try await delete([id], at: node, within: remaining)[id]?.get()
                     }
                 }
                 results.append((id, nil))
@@ -171,6 +186,16 @@ extension Admin {
             }
         }
         return results
+    }
+
+    private func delete(
+        _ ids: [Identifier], at node: NodeDescription, within remaining: Duration
+    ) async throws(ClientError) -> [Identifier: Result<Void, ClientError>] {
+        let request = DeleteGroupsRequest(groupsNames: ids)
+        let response = try await send(request, to: .node(node.id), within: remaining).message
+        return response.results.reduce(into: [:]) {
+            $0[$1.groupID] = $1.errorCode.result((), message: $1.errorMessage)
+        }
     }
 
     /// Removes members from a classic group. Returns a result for each member, in input order.

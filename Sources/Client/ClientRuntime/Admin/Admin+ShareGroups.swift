@@ -19,13 +19,24 @@ extension Admin {
     ///
     /// - Throws: `rejected(groupIdNotFound)` if the group does not exist.
     public func describeShareGroup(_ id: Identifier) async throws(ClientError) -> GroupDescription {
-        let request = ShareGroupDescribeRequest(groupIDs: [id])
-        return try await withShareGroupCoordinator(of: id, "describing share group \(id)") {
+        try await withShareGroupCoordinator(of: id, "describing share group \(id)") {
             node, remaining throws(ClientError) -> GroupDescription in
-            let response = try await send(request, to: .node(node.id), within: remaining)
-                .message
-            let group = try Self.onlyGroup(in: response.groups)
-            try group.errorCode.check(group.errorMessage)
+            let found = try await shareGroups([id], at: node, within: remaining)
+            return try Self.onlyGroup(in: Array(found.values)).get()
+        }
+    }
+
+    /// Describes many share groups in one attempt, and omits the groups that need `describeShareGroup`.
+    public func describeShareGroups(_ ids: [Identifier]) async -> [Identifier: GroupDescription] {
+        await sendToCoordinators(of: ids, shareGroups)
+    }
+
+    private func shareGroups(
+        _ ids: [Identifier], at node: NodeDescription, within remaining: Duration
+    ) async throws(ClientError) -> [Identifier: Result<GroupDescription, ClientError>] {
+        let request = ShareGroupDescribeRequest(groupIDs: ids)
+        let response = try await send(request, to: .node(node.id), within: remaining).message
+        return response.groups.reduce(into: [:]) { found, group in
             let members = group.members.map { member in
                 let assignment = member.assignment.topicPartitions.flatMap { topic in
                     topic.partitions.map { TopicPartition(topic.topicName, $0) }
@@ -35,10 +46,12 @@ extension Admin {
                     host: member.clientHost, assignment: assignment.sorted(),
                     epoch: member.memberEpoch, target: nil, isUpgraded: nil)
             }
-            return GroupDescription(
-                id: id, isClassic: false, state: group.groupState, assignor: group.assignorName,
-                epoch: group.groupEpoch, targetEpoch: group.assignmentEpoch,
-                members: members.sorted { $0.id < $1.id }, coordinator: node)
+            let description = GroupDescription(
+                id: group.groupID, isClassic: false, state: group.groupState,
+                assignor: group.assignorName, epoch: group.groupEpoch,
+                targetEpoch: group.assignmentEpoch, members: members.sorted { $0.id < $1.id },
+                coordinator: node)
+            found[group.groupID] = group.errorCode.result(description, message: group.errorMessage)
         }
     }
 
@@ -46,28 +59,49 @@ extension Admin {
     public func listShareGroupOffsets(
         _ id: Identifier
     ) async throws(ClientError) -> [TopicPartition: ShareOffset] {
-        var requested = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
-        requested.groupID = id
-        requested.topics = nil
-        let request = DescribeShareGroupOffsetsRequest(groups: [requested])
-        return try await withShareGroupCoordinator(of: id, "reading offsets of share group \(id)") {
+        try await withShareGroupCoordinator(of: id, "reading offsets of share group \(id)") {
             node, remaining throws(ClientError) -> [TopicPartition: ShareOffset] in
-            let response = try await send(request, to: .node(node.id), within: remaining)
-                .message
-            let group = try Self.onlyGroup(in: response.groups)
-            try group.errorCode.check(group.errorMessage)
-            var found: [TopicPartition: ShareOffset] = [:]
-            for topic in group.topics {
-                for entry in topic.partitions {
-                    try entry.errorCode.check(entry.errorMessage)
-                    found[TopicPartition(topic.topicName, entry.partitionIndex)] = ShareOffset(
-                        start: entry.startOffset < 0 ? nil : Offset(entry.startOffset),
-                        leaderEpoch: LeaderEpoch(entry.leaderEpoch),
-                        lag: entry.lag < 0 ? nil : entry.lag)
-                }
-            }
-            return found
+            let found = try await shareOffsets([id], at: node, within: remaining)
+            return try Self.onlyGroup(in: Array(found.values)).get()
         }
+    }
+
+    /// Returns the offsets of many share groups in one attempt, and omits the groups that need `listShareGroupOffsets`.
+    public func listOffsets(
+        ofShareGroups ids: [Identifier]
+    ) async -> [Identifier: [TopicPartition: ShareOffset]] {
+        await sendToCoordinators(of: ids, shareOffsets)
+    }
+
+    private func shareOffsets(
+        _ ids: [Identifier], at node: NodeDescription, within remaining: Duration
+    ) async throws(ClientError) -> [Identifier: Result<[TopicPartition: ShareOffset], ClientError>]
+    {
+        let request = DescribeShareGroupOffsetsRequest(
+            groups: ids.map { .init(groupID: $0, topics: nil) })
+        let response = try await send(request, to: .node(node.id), within: remaining).message
+        return response.groups.reduce(into: [:]) { results, group in
+            results[group.groupID] = Result { () throws(ClientError) in
+                try Self.offsets(in: group)
+            }
+        }
+    }
+
+    private static func offsets(
+        in group: DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
+    ) throws(ClientError) -> [TopicPartition: ShareOffset] {
+        try group.errorCode.check(group.errorMessage)
+        var found: [TopicPartition: ShareOffset] = [:]
+        for topic in group.topics {
+            for entry in topic.partitions {
+                try entry.errorCode.check(entry.errorMessage)
+                found[TopicPartition(topic.topicName, entry.partitionIndex)] = ShareOffset(
+                    start: entry.startOffset < 0 ? nil : Offset(entry.startOffset),
+                    leaderEpoch: LeaderEpoch(entry.leaderEpoch),
+                    lag: entry.lag < 0 ? nil : entry.lag)
+            }
+        }
+        return found
     }
 
     /// Sets the start offsets of an empty share group. Returns a result for each partition, in ascending order.

@@ -14,6 +14,19 @@ extension Admin {
         return StreamsGroupDescription(group, coordinator: coordinator)
     }
 
+    /// Describes many streams groups in one attempt, and omits the groups that need `describeStreamsGroup`.
+    public func describeStreamsGroups(
+        _ ids: [Identifier]
+    ) async -> [Identifier: StreamsGroupDescription] {
+        await sendToCoordinators(of: ids) { ids, node, limit throws(ClientError) in
+            let request = StreamsGroupDescribeRequest(groupIDs: ids)
+            let response = try await send(request, to: .node(node.id), within: limit).message
+            return response.groups.reduce(into: [:]) {
+                $0[$1.groupID] = $1.errorCode.result(StreamsGroupDescription($1, coordinator: node))
+            }
+        }
+    }
+
     /// Returns the topology description that the members of a streams group have sent to the broker (KIP-1331), or nil
     /// if the broker has no description. The caller needs DESCRIBE on the group and on all topics in the description.
     ///

@@ -22,11 +22,8 @@ extension LoopAdmin {
                     guard let found = response.message.coordinators.first else {
                         return .failure(.rejected(.coordinatorNotAvailable, message: nil))
                     }
-                    let address = ServerAddress(
-                        host: found.host, port: UInt16(clamping: found.port))
-                    let node = NodeDescription(
-                        id: BrokerID(found.nodeID), address: address, rack: nil, isFenced: false)
-                    return found.errorCode.result(node, message: found.errorMessage)
+                    return found.errorCode.result(
+                        NodeDescription(found), message: found.errorMessage)
                 })
         }
     }
@@ -74,9 +71,7 @@ extension LoopAdmin {
             groups: [.init(groupID: group, topics: partitions.map(OffsetFetchRequest.topics(of:)))],
             requireStable: requireStable)
         func errorCode(_ response: OffsetFetchResponse) -> ErrorCode {
-            guard let group = response.groups.first else { return .unknownServerError }
-            let codes = [group.errorCode] + group.topics.flatMap(\.partitions).map(\.errorCode)
-            return codes.first { $0 != .none } ?? .none
+            response.groups.first?.firstErrorCode ?? .unknownServerError
         }
         sendToCoordinator(of: group, request, versions: 8...9, within: limit, errorCode: errorCode)
         {
@@ -112,5 +107,21 @@ extension LoopAdmin {
                     }.sorted { $0.partition < $1.partition }
                 })
         }
+    }
+}
+
+extension NodeDescription {
+    init(_ coordinator: FindCoordinatorResponse.Coordinator) {
+        let address = ServerAddress(
+            host: coordinator.host, port: UInt16(clamping: coordinator.port))
+        self.init(id: BrokerID(coordinator.nodeID), address: address, rack: nil, isFenced: false)
+    }
+}
+
+extension OffsetFetchResponse.OffsetFetchResponseGroup {
+    /// The error code of the group, or else the first error code of a partition.
+    var firstErrorCode: ErrorCode {
+        let codes = [errorCode] + topics.flatMap(\.partitions).map(\.errorCode)
+        return codes.first { $0 != .none } ?? .none
     }
 }

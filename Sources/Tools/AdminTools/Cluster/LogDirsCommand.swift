@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Diagnostics
 internal import Model
 internal import TextFormats
 package import ToolKit
@@ -37,10 +38,11 @@ package enum LogDirsCommand: Tool {
             host.output.line("Querying brokers for log directories information")
         }
         var found: [(BrokerID, [LogDirectoryDescription])] = []
-        for broker in queried {
-            let directories = try await requireSuccess(
-                await admin.describeLogDirectories(of: broker))
-            found.append((broker, directories))
+        let results = await concurrently(Array(queried)) { broker throws(ClientError) in
+            try await admin.describeLogDirectories(of: broker)
+        }
+        for (broker, result) in results {
+            found.append((broker, try await requireSuccess(try result.get())))
         }
         await admin.close()
         if arguments.isJSON {

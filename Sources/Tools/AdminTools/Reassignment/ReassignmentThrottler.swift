@@ -20,11 +20,10 @@ struct ReassignmentThrottler {
     ) async throws(ToolFailure) {
         let moves = Self.moves(plan, before, ongoing)
         if let rate = throttle.betweenBrokers {
-            for (topic, lists) in Self.replicas(moves) {
-                try await alter(
-                    ConfigResource(.topic, topic),
-                    [.set(Self.leaders, lists.leaders), .set(Self.followers, lists.followers)])
+            let changes: [(Identifier, [ConfigChange])] = Self.replicas(moves).map {
+                ($0, [.set(Self.leaders, $1.leaders), .set(Self.followers, $1.followers)])
             }
+            try await requireSuccess(await admin.alterTopicConfigs(changes))
             for broker in Set(moves.flatMap { $0.sources + $0.targets }).sorted() {
                 try await alter(
                     ConfigResource(.broker, "\(broker.rawValue)"),
@@ -64,9 +63,10 @@ struct ReassignmentThrottler {
         output.line(
             "Clearing topic-level throttles on topic\(topics.count == 1 ? "" : "s") "
                 + topics.joined(separator: ","))
-        for topic in topics {
-            try await clear(ConfigResource(.topic, topic), [Self.leaders, Self.followers])
-        }
+        let keys = [Self.leaders, Self.followers]
+        let remaining = try await requireSuccess(
+            await admin.attemptConfigChanges(topics.map { ($0, keys.map(ConfigChange.delete)) }))
+        for (topic, _) in remaining { try await clear(ConfigResource(.topic, topic), keys) }
     }
 
     /// Deletes throttle configs. Ignores a topic or broker that no longer exists.
@@ -121,9 +121,10 @@ struct ReassignmentThrottler {
     static func replicas(
         _ moves: [Move]
     ) -> [(topic: Identifier, (leaders: String, followers: String))] {
-        Set(moves.map(\.partition.topic)).sorted().map { topic in
+        Dictionary(grouping: moves, by: \.partition.topic).sorted { $0.key < $1.key }.map {
+            topic, moves in
             func list(_ brokers: (Move) -> [BrokerID]) -> String {
-                moves.filter { $0.partition.topic == topic }.flatMap { move in
+                moves.flatMap { move in
                     brokers(move).map { "\(move.partition.partition):\($0.rawValue)" }
                 }.joined(separator: ",")
             }

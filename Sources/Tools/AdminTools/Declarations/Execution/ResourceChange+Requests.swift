@@ -19,33 +19,15 @@ extension ResourceChange.Edit<String> {
 }
 
 extension Admin {
-    /// Sends all `alterConfigs` changes in one request. If the response has an error for a topic, this method sends
-    /// that topic's change again in a separate request. The separate request is retried after a retriable error, and
-    /// any other error is thrown.
+    /// Sends the `alterConfigs` changes among `changes`.
     func alterTopicConfigs(_ changes: [ResourceChange], validateOnly: Bool)
         async throws(ClientError)
     {
-        let (set, delete): (Int8, Int8) = (0, 1)
-        var request = IncrementalAlterConfigsRequest()
-        request.validateOnly = validateOnly
+        var edited: [(topic: Identifier, changes: [ConfigChange])] = []
         for case .alterConfigs(let topic, let edits) in changes {
-            let configs = edits.map {
-                IncrementalAlterConfigsRequest.AlterableConfig(
-                    name: $0.key, configOperation: $0.new == nil ? delete : set, value: $0.new)
-            }
-            request.resources.append(
-                .init(
-                    resourceType: ConfigResource.Kind.topic.rawValue, resourceName: topic.name,
-                    configs: configs))
+            edited.append((topic.name, edits.map(\.configChange)))
         }
-        let results = try await send(request, to: .controller).message.responses
-        let accepted = Set(results.filter { $0.errorCode == ErrorCode.none }.map(\.resourceName))
-        for case .alterConfigs(let topic, let edits) in changes where !accepted.contains(topic.name)
-        {
-            try await alterConfigs(
-                of: ConfigResource(.topic, topic.name), edits.map(\.configChange),
-                validateOnly: validateOnly)
-        }
+        try await alterTopicConfigs(edited, validateOnly: validateOnly)
     }
 }
 

@@ -79,14 +79,14 @@ struct ThrottledReassignment {
             }
         }
         let mark = ThrottleMark.entries(for: brokers)
-        for (topic, lists) in ReassignmentThrottler.replicas(moves) {
-            try await admin.alterConfigs(
-                of: ConfigResource(.topic, topic),
-                [
+        try await admin.alterTopicConfigs(
+            ReassignmentThrottler.replicas(moves).map { topic, lists in
+                let changes: [ConfigChange] = [
                     .set(ReassignmentThrottler.leaders, "\(lists.leaders),\(mark)"),
                     .set(ReassignmentThrottler.followers, lists.followers),
-                ])
-        }
+                ]
+                return (topic, changes)
+            })
         try await alterRates(of: Set(brokers)) { .set($0, String(rate)) }
         return brokers
     }
@@ -130,10 +130,8 @@ struct ThrottledReassignment {
         async throws(ClientError)
     {
         try await alterRates(of: brokers) { .delete($0) }
-        for topic in topics.sorted() {
-            try await admin.alterConfigs(
-                of: ConfigResource(.topic, topic), ThrottleMark.listKeys.map { .delete($0) })
-        }
+        let deletions = ThrottleMark.listKeys.map(ConfigChange.delete)
+        try await admin.alterTopicConfigs(topics.sorted().map { ($0, deletions) })
     }
 
     private static func resource(_ broker: BrokerID) -> ConfigResource {

@@ -4,17 +4,22 @@ internal import TextFormats
 internal import ToolKit
 
 /// The `--describe` action of `kafka-consumer-groups`.
-struct GroupDescriber {
+final class GroupDescriber {
     private let arguments: Arguments
+    /// The results for the current batch of groups.
+    private var descriptions: [Identifier: GroupDescription] = [:]
+    private var offsets = GroupOffsetBatch()
 
     init(_ arguments: Arguments) { self.arguments = arguments }
 
     func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
         var allSucceeded = true
         var groups: [JSONValue] = []
-        for id in try await GroupKind.consumer.selectedGroups(arguments, admin).sorted() {
+        let ids = try await GroupKind.consumer.selectedGroups(arguments, admin).sorted()
+        for (position, id) in ids.enumerated() {
+            if let batch = ids.groupBatch(startingAt: position) { try await load(batch, admin) }
             do {
-                let group = try await admin.describeGroup(id, history: arguments.has("history"))
+                let group = try await description(of: id, admin)
                 if !arguments.isJSON {
                     try await describe(group, admin, host)
                 } else if group.state == "Dead" {
@@ -36,6 +41,20 @@ struct GroupDescriber {
         }
         if arguments.isJSON { host.output.json(["groups": groups]) }
         return arguments.exitCode(allSucceeded: allSucceeded)
+    }
+
+    private func load(_ ids: [Identifier], _ admin: Admin) async throws(ToolFailure) {
+        descriptions = await admin.describeGroups(ids, history: arguments.has("history"))
+        guard !["members", "history", "state"].contains(where: arguments.has) else { return }
+        let assignments = descriptions.mapValues { $0.members.flatMap { $0.assignment ?? [] } }
+        offsets = try await GroupOffsetBatch(assignments: assignments, specs: [.latest], admin)
+    }
+
+    private func description(
+        of id: Identifier, _ admin: Admin
+    ) async throws(ClientError) -> GroupDescription {
+        if let group = descriptions[id] { return group }
+        return try await admin.describeGroup(id, history: arguments.has("history"))
     }
 
     /// Returns the JSON output of `--describe` for a consumer group: its offsets, members, state or rebalance history,
@@ -86,7 +105,8 @@ struct GroupDescriber {
     private func rows(
         of group: GroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> [GroupReport.OffsetRow] {
-        let committed = try await requireSuccess(await admin.listGroupOffsets(group.id))
+        let committed = try await requireSuccess(
+            await offsets.committedOffsets(of: group.id, admin))
         var rows: [GroupReport.OffsetRow] = []
         var seen: Set<TopicPartition> = []
         let busiest = group.members.sorted {
@@ -107,31 +127,13 @@ struct GroupDescriber {
                 GroupReport.OffsetRow(
                     group: group.id, partition: partition, committed: committed[partition]))
         }
-        try await addLogEndOffsets(to: &rows, admin)
-        if arguments.has("lag-time") { try await addLagTimes(to: &rows, admin) }
-        return rows
-    }
-
-    /// Lists the offsets of the partitions. Omits partitions whose lookup failed, such as those without a leader.
-    static func lookUpOffsets(
-        _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
-    ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        let listed = try await requireSuccess(
-            await admin.listOffsets(partitions.map { (partition: $0, spec: spec) }))
-        var found: [TopicPartition: Offset] = [:]
-        for (partition, result) in listed {
-            if case .success(let offset) = result { found[partition] = offset.offset }
-        }
-        return found
-    }
-
-    private func addLogEndOffsets(
-        to rows: inout [GroupReport.OffsetRow], _ admin: Admin
-    ) async throws(ToolFailure) {
-        let ends = try await Self.lookUpOffsets(rows.compactMap(\.partition), .latest, admin)
+        let ends = try await offsets.logOffsets(
+            .latest, of: rows.compactMap(\.partition), in: group.id, admin)
         for index in rows.indices {
             rows[index].logEndOffset = rows[index].partition.flatMap { ends[$0] }
         }
+        if arguments.has("lag-time") { try await addLagTimes(to: &rows, admin) }
+        return rows
     }
 
     /// Sets each row's time lag, by fetching the record at the committed offset and computing its age.

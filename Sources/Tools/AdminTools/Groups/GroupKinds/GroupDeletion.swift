@@ -17,8 +17,9 @@ struct GroupDeletion {
         var seen: Set<Identifier> = []
         var deletable: [Identifier] = []
         var rejected: [Rejection] = []
+        let listings = Dictionary(known.map { ($0.id, $0) }) { first, _ in first }
         for name in names where seen.insert(name).inserted {
-            guard let group = known.first(where: { $0.id == name }) else {
+            guard let group = listings[name] else {
                 let unknown = kind == .streams ? "does not exist or is not" : "is not"
                 rejected.append((name, "Group '\(name)' \(unknown) a \(kind.rawValue) group."))
                 continue

@@ -89,14 +89,19 @@ package enum ShareGroupCommand: Tool {
     private static func describe(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let names = try await GroupKind.share.selectedGroups(arguments, admin)
+        let names = Set(try await GroupKind.share.selectedGroups(arguments, admin)).sorted()
         let verbose = arguments.has("verbose")
         var (allSucceeded, isComplete) = (true, true)
         var groups: [JSONValue] = []
-        for name in Set(names).sorted() {
+        var batch = ShareGroupBatch()
+        for (position, name) in names.enumerated() {
+            if let ids = names.groupBatch(startingAt: position) {
+                let hasOffsets = !arguments.has("members") && !arguments.has("state")
+                batch = await ShareGroupBatch(ids, withOffsets: hasOffsets, admin)
+            }
             let group: GroupDescription
             do {
-                group = try await admin.describeShareGroup(name)
+                group = try await batch.description(of: name, admin)
             } catch .rejected(.groupIdNotFound, _) {
                 host.output.failure(
                     "\nError: Share group '\(name)' does not exist.", isJSON: arguments.isJSON)
@@ -106,7 +111,7 @@ package enum ShareGroupCommand: Tool {
                 throw .failed("Error: \(error.description)")
             }
             if arguments.isJSON {
-                groups.append(try await json(group, arguments, admin, host, &isComplete))
+                groups.append(try await json(group, batch, arguments, admin, host, &isComplete))
                 continue
             }
             let lines: [String]
@@ -119,7 +124,7 @@ package enum ShareGroupCommand: Tool {
                 lines = ShareGroupReport.state(group, verbose: verbose)
             } else {
                 let offsets = try await requireSuccess(
-                    await admin.listShareGroupOffsets(name), errorPrefix: "Error: ")
+                    await batch.offsets(of: name, admin), errorPrefix: "Error: ")
                 let delivery = await delivery(of: group, offsets, admin, host, &isComplete)
                 lines =
                     ShareGroupReport.offsets(name, offsets, verbose: verbose)
@@ -160,14 +165,14 @@ package enum ShareGroupCommand: Tool {
 
     /// Returns the JSON output of `--describe` for a share group. The flags select which details it contains.
     private static func json(
-        _ group: GroupDescription, _ arguments: Arguments, _ admin: Admin, _ host: ToolContext,
-        _ isComplete: inout Bool
+        _ group: GroupDescription, _ batch: ShareGroupBatch, _ arguments: Arguments, _ admin: Admin,
+        _ host: ToolContext, _ isComplete: inout Bool
     ) async throws(ToolFailure) -> JSONValue {
         let summary = GroupJSON.shareGroup(group)
         if arguments.has("members") { return summary.merging(["members": group.members]) }
         if arguments.has("state") { return summary }
         let offsets = try await requireSuccess(
-            await admin.listShareGroupOffsets(group.id), errorPrefix: "Error: ")
+            await batch.offsets(of: group.id, admin), errorPrefix: "Error: ")
         let json = summary.merging(["offsets": GroupJSON.shareOffsets(offsets)])
         guard let delivery = await delivery(of: group, offsets, admin, host, &isComplete) else {
             return json

@@ -4,23 +4,27 @@ internal import TextFormats
 internal import ToolKit
 
 /// The `--describe` action of `kafka-streams-groups`.
-struct StreamsGroupDescriber {
+final class StreamsGroupDescriber {
     private let arguments: Arguments
+    /// The results for the current batch of groups.
+    private var descriptions: [Identifier: StreamsGroupDescription] = [:]
+    private var offsets = GroupOffsetBatch()
 
     init(_ arguments: Arguments) { self.arguments = arguments }
 
     func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
-        let names = try await GroupKind.streams.selectedGroups(arguments, admin)
+        let names = Set(try await GroupKind.streams.selectedGroups(arguments, admin)).sorted()
         var allSucceeded = true
         var groups: [JSONValue] = []
-        for name in Set(names).sorted() {
+        for (position, name) in names.enumerated() {
+            if let batch = names.groupBatch(startingAt: position) { try await load(batch, admin) }
             let group: StreamsGroupDescription
             do {
                 if arguments.has("topology") {
                     if try await !printTopology(of: name, admin, host) { allSucceeded = false }
                     continue
                 }
-                group = try await admin.describeStreamsGroup(name)
+                group = try await description(of: name, admin)
             } catch .rejected(.groupIdNotFound, _) {
                 host.output.failure(
                     "\nError: Streams group '\(name)' does not exist.", isJSON: arguments.isJSON)
@@ -40,6 +44,22 @@ struct StreamsGroupDescriber {
         }
         if arguments.isJSON { host.output.json(["groups": groups]) }
         return allSucceeded ? ExitCode.success : ExitCode.failure
+    }
+
+    private func load(_ ids: [Identifier], _ admin: Admin) async throws(ToolFailure) {
+        guard !arguments.has("topology") else { return }
+        descriptions = await admin.describeStreamsGroups(ids)
+        guard !arguments.has("members"), !arguments.has("state") else { return }
+        offsets = try await GroupOffsetBatch(
+            assignments: descriptions.mapValues { Array($0.activePartitions) },
+            specs: [.earliest, .latest], admin)
+    }
+
+    private func description(
+        of id: Identifier, _ admin: Admin
+    ) async throws(ClientError) -> StreamsGroupDescription {
+        if let group = descriptions[id] { return group }
+        return try await admin.describeStreamsGroup(id)
     }
 
     /// Prints a group's topology description. Returns false if the broker has no description.
@@ -83,13 +103,13 @@ struct StreamsGroupDescriber {
         of group: StreamsGroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> [StreamsGroupReport.OffsetRow] {
         let committed = try await requireSuccess(
-            await admin.listGroupOffsets(group.id), errorPrefix: "Error: ")
+            await offsets.committedOffsets(of: group.id, admin), errorPrefix: "Error: ")
         let sources = group.sourceTopics
         let partitions = Set(group.activePartitions).union(
             committed.keys.filter { sources.contains($0.topic) }
         ).sorted()
-        let starts = try await GroupDescriber.lookUpOffsets(partitions, .earliest, admin)
-        let ends = try await GroupDescriber.lookUpOffsets(partitions, .latest, admin)
+        let starts = try await offsets.logOffsets(.earliest, of: partitions, in: group.id, admin)
+        let ends = try await offsets.logOffsets(.latest, of: partitions, in: group.id, admin)
         return partitions.map {
             StreamsGroupReport.OffsetRow(
                 partition: $0, committed: committed[$0], start: starts[$0], end: ends[$0])
