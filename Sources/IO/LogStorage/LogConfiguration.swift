@@ -49,6 +49,9 @@ enum LogLimits {
     static let pendingIndexEntries = 128
     /// The read size in bytes for scanning batch headers.
     static let headerWindow = 4 << 10
+    /// The read size in bytes for finding a batch from an index entry. With small batches, this size also covers the
+    /// headers that a small fetch reads next.
+    static let lookupWindow = 12 << 10
     /// The read size in bytes for long header scans: producer state replay and lookup by timestamp.
     static let replayWindow = 64 << 10
     /// The maximum decompressed size of a batch during a lookup by timestamp.

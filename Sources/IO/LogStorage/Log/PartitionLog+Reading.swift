@@ -34,10 +34,11 @@ extension PartitionLog {
                 guard offset < damage.start.offset else { throw Segment.misplacedBatch(at: offset) }
                 bound = min(bound, damage.start.offset)
             }
-            let start = try segment.verifiedPosition(of: offset, below: bound)
+            var window = ScanWindow()
+            let start = try segment.verifiedPosition(of: offset, below: bound, &window)
             if start < segment.size {
                 return try slice(
-                    segment, from: offset, at: start, upTo: bound, maxBytes, minOneBatch)
+                    segment, from: offset, at: start, upTo: bound, maxBytes, minOneBatch, window)
             }
             // Compaction may have removed the segment's last offsets, so continue in the next segment.
             index += 1
@@ -47,14 +48,14 @@ extension PartitionLog {
 
     private func slice(
         _ segment: Segment, from offset: Offset, at start: Int, upTo bound: Offset,
-        _ maxBytes: Int, _ minOneBatch: Bool
+        _ maxBytes: Int, _ minOneBatch: Bool, _ window: ScanWindow
     ) throws(LogError) -> LogSlice {
         let end = try segment.position(of: bound)
         let cut: (position: Int, next: Offset?) =
             end <= start
             ? (start, offset)
             : try segment.readEndPosition(
-                from: start, to: end, limit: maxBytes, minOneBatch: minOneBatch)
+                from: start, to: end, limit: maxBytes, minOneBatch: minOneBatch, window)
         try segment.verifyDigests(in: start..<cut.position)
         if cut.position == end, bound < segment.nextOffset {
             segment.hints.record(bound...bound, at: end)

@@ -149,14 +149,22 @@ extension Segment {
         guard size > 0 else { return .finished(nil) }
         // Start at the last index entry below the target. All records up to its offset are older than the target.
         var from = max(baseOffset, start)
+        var window = ScanWindow()
         if target > Timestamp(0), let floor = try timeIndex.floor(Timestamp(target.rawValue - 1)),
-            floor.offset > from, try matchesBatch(floor)
+            floor.offset > from, try matchesBatch(floor, &window)
         {
             from = floor.offset
         }
+        let first = try position(of: from, &window)
         var scanner = BatchScanner(
-            try file(), from: try position(of: from), to: size, window: LogLimits.replayWindow)
+            try file(), from: first, to: size, window: LogLimits.lookupWindow, reusing: window)
         while let header = try scanner.header() {
+            // The match is far from the index entry if many small batches have the same timestamp.
+            if scanner.position - first > LogLimits.replayWindow,
+                header.sizeInBytes < LogLimits.lookupWindow
+            {
+                scanner.windowSize = LogLimits.replayWindow
+            }
             if header.maxTimestamp >= target, header.lastOffset >= start {
                 let batch = try scanner.batch(header)
                 let search = BatchTimestampSearch(

@@ -4,6 +4,14 @@ internal import Model
 internal import Ports
 internal import Records
 
+/// The bytes of a segment file that a `BatchScanner` has read last. The steps of one lookup pass this value from
+/// scanner to scanner, so that they share a read. The segment must not change in between.
+struct ScanWindow {
+    fileprivate var bytes = SharedBytes.empty
+    /// The position of `bytes` in the file.
+    fileprivate var start = 0
+}
+
 /// An iterator over the batches of a segment file, which reads either headers or complete batches.
 ///
 /// The scanner buffers one window of the file at a time. Invalid bytes or a partial batch end the scan and set
@@ -20,11 +28,15 @@ struct BatchScanner {
     /// The error that ended the scan before `end`.
     private(set) var batchError: RecordBatchError?
 
-    private let windowSize: Int
-    private var window = SharedBytes.empty
-    private var windowStart = 0
+    /// The number of bytes that the scanner reads at once.
+    var windowSize: Int
+    private(set) var window: ScanWindow
 
-    init(_ file: any File, from position: Int, to end: Int, window: Int) {
+    init(
+        _ file: any File, from position: Int, to end: Int, window: Int,
+        reusing: ScanWindow = ScanWindow()
+    ) {
+        self.window = reusing
         self.file = file
         self.position = position
         self.end = end
@@ -36,7 +48,7 @@ struct BatchScanner {
         guard position < end, batchError == nil else { return nil }
         try load(atLeast: RecordBatchHeader.size)
         do throws(RecordBatchError) {
-            let header = try RecordBatchHeader(window, at: position - windowStart)
+            let header = try RecordBatchHeader(window.bytes, at: position - window.start)
             guard header.sizeInBytes <= end - position else {
                 throw .truncated(needed: header.sizeInBytes, available: end - position)
             }
@@ -51,7 +63,7 @@ struct BatchScanner {
     mutating func batch(_ header: RecordBatchHeader) throws(LogError) -> RecordBatchView {
         try load(atLeast: header.sizeInBytes)
         do throws(RecordBatchError) {
-            return try RecordBatchView(window, at: position - windowStart)
+            return try RecordBatchView(window.bytes, at: position - window.start)
         } catch {
             throw .corruptBatch(error)
         }
@@ -79,11 +91,11 @@ struct BatchScanner {
     private mutating func load(atLeast count: Int) throws(LogError) {
         let needed = min(count, end - position)
         let isInside =
-            position >= windowStart && position + needed <= windowStart + window.count
+            position >= window.start && position + needed <= window.start + window.bytes.count
         guard !isInside else { return }
-        window = try file.readExactly(
+        window.bytes = try file.readExactly(
             at: Int64(position), count: min(max(windowSize, needed), end - position))
-        windowStart = position
+        window.start = position
     }
 }
 

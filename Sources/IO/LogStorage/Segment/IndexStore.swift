@@ -5,8 +5,8 @@ internal import Ports
 /// The on-disk part of an index: `count` contiguous, fixed-size entries in ascending order.
 ///
 /// The file is not memory-mapped. Because reads are mostly sequential, a search first tries the cached block of the
-/// previous search and then the following entries. Otherwise it does a binary search with single-entry reads until the
-/// remaining range fits one block. The file is opened on first use and created on first write.
+/// previous search. Otherwise it finds its block by a binary search over the first entries of all blocks, which it also
+/// caches, and reads that block. The file is opened on first use and created on first write.
 struct IndexStore {
     /// The number of index entries that are read from the file as one block.
     private static let blockEntries = 512
@@ -17,8 +17,8 @@ struct IndexStore {
     /// The number of valid entries in the index file.
     private(set) var count = 0
     private var file: (any File)?
-    /// The position, counted in entries, of the index entry that the previous search found.
-    private var lastFound = 0
+    /// The first entry of each block of the file. An entry that no search has read yet is empty.
+    private var firstEntries: [SharedBytes] = []
     /// The cached block of index entries that the last search read.
     private var block = SharedBytes.empty
     private var blockStart = 0
@@ -39,21 +39,21 @@ struct IndexStore {
             )
         }
         count = Int(size) / entrySize
-        block = .empty
+        dropCachedEntries()
         return count
     }
 
     /// Sets the entry count of a newly written index file without reading the file.
     mutating func setEntryCount(_ count: Int) {
         self.count = count
-        block = .empty
+        dropCachedEntries()
     }
 
     /// Discards all but the first `count` entries. The file itself is truncated later, by `trim`.
     mutating func truncateEntries(_ count: Int) {
         precondition(count <= self.count, "the entry count cannot grow")
         self.count = count
-        block = .empty
+        dropCachedEntries()
     }
 
     /// Reads the raw bytes of the entries in `range`.
@@ -78,7 +78,8 @@ struct IndexStore {
         notAfter isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> (block: SharedBytes, at: Int)? {
         let (point, block, start) = try search(isAfter)
-        return point == 0 ? nil : (block, (point - 1 - start) * entrySize)
+        // A later block begins with an entry for which `isAfter` is true only if the file is corrupt.
+        return point == start ? nil : (block, (point - 1 - start) * entrySize)
     }
 
     /// Searches the index file for the first entry for which `isAfter` is true, and returns its entry number. Also
@@ -87,10 +88,7 @@ struct IndexStore {
     private mutating func search(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> (point: Int, block: SharedBytes, start: Int) {
-        if !isInBlock(isAfter) {
-            try readBlock(min(lastFound, count)..<min(lastFound + Self.blockEntries, count))
-            if !isInBlock(isAfter) { try readBlock(try narrowSearchRange(isAfter)) }
-        }
+        if !isInBlock(isAfter) { try readBlock(try narrowSearchRange(isAfter)) }
         var low = blockStart
         var high = blockStart + block.count / entrySize
         while low < high {
@@ -101,7 +99,6 @@ struct IndexStore {
                 low = middle + 1
             }
         }
-        lastFound = max(0, low - 1)
         return (low, block, blockStart)
     }
 
@@ -123,14 +120,26 @@ struct IndexStore {
     private mutating func narrowSearchRange(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> Range<Int> {
-        var low = 0
-        var high = count
-        while high - low >= Self.blockEntries {
+        var (low, high) = (0, (count + Self.blockEntries - 1) / Self.blockEntries)
+        while high - low > 1 {
             let middle = (low + high) / 2
-            if isAfter(try read(middle..<middle + 1), 0) { high = middle } else { low = middle + 1 }
+            if isAfter(try firstEntry(ofBlock: middle), 0) { high = middle } else { low = middle }
         }
-        return max(0, low - 1)..<high
+        return low * Self.blockEntries..<min(high * Self.blockEntries + 1, count)
     }
+
+    private mutating func firstEntry(ofBlock number: Int) throws(LogError) -> SharedBytes {
+        if number >= firstEntries.count {
+            firstEntries += repeatElement(.empty, count: number + 1 - firstEntries.count)
+        }
+        if firstEntries[number].isEmpty {
+            let position = number * Self.blockEntries
+            firstEntries[number] = try read(position..<position + 1)
+        }
+        return firstEntries[number]
+    }
+
+    private mutating func dropCachedEntries() { (block, firstEntries) = (.empty, []) }
 
     /// Writes `bytes`, which must be complete entries, after the last valid entry.
     mutating func append(_ bytes: SharedBytes) throws(LogError) {
@@ -163,6 +172,6 @@ struct IndexStore {
     /// Releases the file descriptor. The next access reopens the file.
     mutating func release() {
         file = nil
-        block = .empty
+        dropCachedEntries()
     }
 }

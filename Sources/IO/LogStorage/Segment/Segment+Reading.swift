@@ -10,6 +10,11 @@ extension Segment {
     /// Returns the position of the first batch whose last offset is at or above `offset`, or `size` if there
     /// is none.
     func position(of offset: Offset) throws(LogError) -> Int {
+        var window = ScanWindow()
+        return try position(of: offset, &window)
+    }
+
+    func position(of offset: Offset, _ window: inout ScanWindow) throws(LogError) -> Int {
         if offset >= nextOffset || size == 0 { return size }
         if offset <= baseOffset { return 0 }
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
@@ -17,12 +22,15 @@ extension Segment {
         if let skipped, offset < skipped.end.offset { return skipped.start.position }
         let start = max(
             try offsetIndex.floor(offset: offset)?.position ?? 0, skipped?.end.position ?? 0)
-        if start >= 0, start < size, let found = try scanForOffset(from: start, to: offset) {
+        if start >= 0, start < size, let found = try scanForOffset(from: start, to: offset, &window)
+        {
             return found
         }
         // The index entry is wrong (written by another program, or a write was lost). The log file is authoritative, so
         // scan it from the start.
-        guard start != 0, let found = try scanForOffset(from: 0, to: offset) else { return size }
+        guard start != 0, let found = try scanForOffset(from: 0, to: offset, &window) else {
+            return size
+        }
         return found
     }
 
@@ -41,9 +49,12 @@ extension Segment {
 
     /// Scans from `start` to the first batch whose last offset is at or above `offset`. Returns nil if `start` is not a
     /// batch boundary or lies beyond that batch.
-    private func scanForOffset(from start: Int, to offset: Offset) throws(LogError) -> Int? {
+    private func scanForOffset(from start: Int, to offset: Offset, _ window: inout ScanWindow)
+        throws(LogError) -> Int?
+    {
         var scanner = BatchScanner(
-            try file(), from: start, to: size, window: LogLimits.headerWindow)
+            try file(), from: start, to: size, window: LogLimits.lookupWindow, reusing: window)
+        defer { window = scanner.window }
         var reached: Offset?
         while let header = try scanner.header() {
             if reached == nil, start > 0, header.baseOffset > offset { return nil }
@@ -62,20 +73,22 @@ extension Segment {
     /// `minOneBatch`, the first batch is included regardless of its size (KIP-74). If the limit applied, `next` is the
     /// offset of the first excluded batch.
     func readEndPosition(
-        from start: Int, to end: Int, limit: Int, minOneBatch: Bool
+        from start: Int, to end: Int, limit: Int, minOneBatch: Bool, _ window: ScanWindow
     ) throws(LogError) -> (position: Int, next: Offset?) {
         guard end - start > limit else { return (end, nil) }
         let furthest = start + max(limit, 0)
         if let entry = try offsetIndex.floor(position: furthest), entry.position > start,
             entry.position < end
         {
-            if let header = try header(at: entry.position), header.lastOffset == entry.offset {
+            if let header = try header(at: entry.position, window),
+                header.lastOffset == entry.offset
+            {
                 hints.record(header.baseOffset...header.lastOffset, at: entry.position)
                 return (entry.position, header.baseOffset)
             }
         }
         var scanner = BatchScanner(
-            try file(), from: start, to: end, window: LogLimits.headerWindow)
+            try file(), from: start, to: end, window: LogLimits.headerWindow, reusing: window)
         while let header = try scanner.header() {
             if scanner.position + header.sizeInBytes > furthest {
                 if scanner.position == start, minOneBatch {
@@ -91,20 +104,24 @@ extension Segment {
     }
 
     /// Returns the header of the batch at `position`, or nil if there is none.
-    func header(at position: Int) throws(LogError) -> RecordBatchHeader? {
+    func header(at position: Int, _ window: ScanWindow = ScanWindow()) throws(LogError)
+        -> RecordBatchHeader?
+    {
         var scanner = BatchScanner(
-            try file(), from: position, to: size, window: RecordBatchHeader.size)
+            try file(), from: position, to: size, window: RecordBatchHeader.size, reusing: window)
         return try scanner.header()
     }
 
     /// Checks a time index entry against the log. Returns true if the entry's timestamp equals the maximum timestamp of
     /// the batch at the entry's offset. No checksum covers the time index, so an entry must pass this check before it
     /// is used.
-    func matchesBatch(_ entry: TimeIndex.Entry) throws(LogError) -> Bool {
+    func matchesBatch(_ entry: TimeIndex.Entry, _ window: inout ScanWindow) throws(LogError) -> Bool
+    {
         let start = try offsetIndex.floor(offset: entry.offset)?.position ?? 0
         guard start >= 0, start < size else { return false }
         var scanner = BatchScanner(
-            try file(), from: start, to: size, window: LogLimits.headerWindow)
+            try file(), from: start, to: size, window: LogLimits.lookupWindow, reusing: window)
+        defer { window = scanner.window }
         while let header = try scanner.header() {
             guard header.lastOffset < entry.offset else {
                 return header.baseOffset <= entry.offset && header.maxTimestamp == entry.timestamp

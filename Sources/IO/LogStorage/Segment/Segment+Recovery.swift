@@ -239,7 +239,8 @@ extension Segment {
         maxTimestamp = timeIndex.last?.timestamp ?? .none
         offsetOfMaxTimestamp = timeIndex.last?.offset ?? baseOffset
         if let entry = timeIndex.last {
-            guard try !matchesBatch(entry) else { return }
+            var window = ScanWindow()
+            guard try !matchesBatch(entry, &window) else { return }
         } else {
             // The time index and the offset index receive their entries together. An empty time index is therefore
             // correct if the offset index is empty too, or if the batches have no timestamps.

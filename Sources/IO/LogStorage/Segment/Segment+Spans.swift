@@ -110,22 +110,29 @@ extension Segment {
     /// offset gaps.
     ///
     /// - Parameter bound: The second check runs only if the batch ends below this offset.
-    func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
+    func verifiedPosition(of offset: Offset, below bound: Offset, _ window: inout ScanWindow)
+        throws(LogError) -> Int
+    {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
-        let position = try position(of: offset)
-        if offset >= baseOffset { try verifyBatch(at: position, containing: offset, below: bound) }
+        let position = try position(of: offset, &window)
+        if offset >= baseOffset {
+            try verifyBatch(at: position, containing: offset, below: bound, window)
+        }
         return position
     }
 
     /// Returns the start of the batch that contains or follows `offset`, after the checks that a read would make.
     func verifiedStart(ofBatchAt offset: Offset) throws(LogError) -> LogPoint {
-        let position = try verifiedPosition(of: offset, below: nextOffset)
+        var window = ScanWindow()
+        let position = try verifiedPosition(of: offset, below: nextOffset, &window)
         try verifyDigests(in: position..<min(position + 1, size))
         let base = try header(at: position)?.baseOffset ?? offset
         return LogPoint(segment: baseOffset, position: position, offset: min(base, offset))
     }
 
-    private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
+    private func verifyBatch(
+        at position: Int, containing offset: Offset, below bound: Offset, _ window: ScanWindow
+    )
         throws(LogError)
     {
         // Find the span that should contain `offset`.
@@ -136,11 +143,12 @@ extension Segment {
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
         guard position < end.position else { throw Self.misplacedBatch(at: offset) }
-        guard let header = try header(at: position) else { return }
+        guard let header = try header(at: position, window) else { return }
         guard header.baseOffset <= offset else { throw Self.misplacedBatch(at: offset) }
         guard header.nextOffset < bound else { return }
         let next = position + header.sizeInBytes
-        let following = next < end.position ? try self.header(at: next)?.baseOffset : end.offset
+        let following =
+            next < end.position ? try self.header(at: next, window)?.baseOffset : end.offset
         if header.nextOffset != following ?? header.nextOffset {
             throw Self.misplacedBatch(at: offset)
         }
