@@ -5,6 +5,7 @@ internal import Model
 internal import Ports
 internal import Replicas
 internal import ServerCore
+internal import Synchronization
 internal import WireMessages
 
 /// A client that looks up the end offsets (high watermarks) of partitions from their local or remote leaders. Confined
@@ -83,28 +84,20 @@ final class EndOffsetClient {
     private func queryLocal(
         _ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void
     ) {
-        let items = partitions.map { key in
-            PartitionQuery<OffsetLookup.PartitionLookup, OffsetLookup.PartitionLookupResult>
-                .KeyedQuery(
-                    key: key,
-                    query: .init(
-                        index: key.partition, timestamp: OffsetLookup.SpecialTimestamp.latest,
-                        currentLeaderEpoch: .none, reader: .consumer(readCommitted: false, at: nil),
-                        version: Self.versions.upperBound))
-        }
-        PartitionQuery.run(on: coordinatorManager.replicaManager, items, readsHighWatermark: true) {
-            query in
-            .init(index: query.index, error: .unknownTopicOrPartition)
-        } handler: { replicaManager, key, query in
+        let found = Mutex(OffsetsByPartition())
+        let home = coordinatorManager.replicaManager
+        PartitionQuery.run(on: home, partitions, readsHighWatermark: true) { owner, key, _ in
+            let lookup = OffsetLookup.PartitionLookup(
+                index: key.partition, timestamp: OffsetLookup.SpecialTimestamp.latest,
+                currentLeaderEpoch: .none, reader: .consumer(readCommitted: false, at: nil),
+                version: Self.versions.upperBound)
             // The latest offset needs no search, so no large batch can be left over.
             var large: BatchTimestampSearch?
-            return OffsetLookup.resolve(replicaManager, key, query, large: &large)
-        } finish: { results in
-            var found = OffsetsByPartition()
-            for (key, result) in zip(partitions, results) {
-                found[key] = EndOffset(error: result.error, offset: Offset(result.offset))
-            }
-            done(found)
+            let result = OffsetLookup.resolve(owner, key, lookup, large: &large)
+            let end = EndOffset(error: result.error, offset: Offset(result.offset))
+            found.withLock { $0[key] = end }
+        } finish: {
+            done(found.withLock { $0 })
         }
     }
 

@@ -5,6 +5,7 @@ internal import Replicas
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Synchronization
 internal import Wire
 internal import WireMessages
 
@@ -27,47 +28,66 @@ enum ListOffsetsHandler {
         let request: ListOffsetsRequest = try scope.request()
         let shard = scope.shard
         let version = scope.context.version
-        let reader: FetchClient =
-            request.replicaID >= 0
-            ? .follower(BrokerID(request.replicaID), .none)
-            : .consumer(
-                readCommitted: request.isolationLevel == 1,
-                // Debugging tools (replica ID -2) may query any replica. Consumers must query the leader.
-                at: request.replicaID == -2
-                    ? ClientLocation(
-                        rack: "", listener: scope.context.listener.name, isTool: true) : nil)
-        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.KeyedQuery] = []
-        let duplicates = duplicates(in: request)
+        let isDistinct = request.topics.hasDistinctPartitions(topic: \.name) {
+            $0.partitions.map(\.partitionIndex)
+        }
+        let duplicates = isDistinct ? [] : duplicates(in: request)
+        let reader = reader(of: request, scope)
+        var (keys, lookups): ([PartitionKey?], [PartitionLookup]) = ([], [])
         for topic in request.topics {
             let id = shard.context.image.topicID(named: topic.name)
             for partition in topic.partitions {
+                let index = partition.partitionIndex
                 var lookup = PartitionLookup(
-                    index: partition.partitionIndex, timestamp: partition.timestamp,
+                    index: index, timestamp: partition.timestamp,
                     currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch), reader: reader,
                     version: version)
-                lookup.isDuplicate = duplicates.contains(
-                    TopicPartition(topic.name, partition.partitionIndex))
-                let key = id.map { PartitionKey($0, partition.partitionIndex) }
-                items.append(.init(key: lookup.isDuplicate ? nil : key, query: lookup))
+                lookup.isDuplicate =
+                    !isDistinct && duplicates.contains(TopicPartition(topic.name, index))
+                keys.append(lookup.isDuplicate ? nil : id.map { PartitionKey($0, index) })
+                lookups.append(lookup)
             }
         }
         let context = scope.context
-        PartitionQuery.run(on: shard.replicaManager, items, readsHighWatermark: !reader.isFollower)
-        { lookup in
-            PartitionLookupResult(
-                index: lookup.index,
-                error: lookup.isDuplicate
-                    ? .invalidRequest
-                    : (lookup.isSupported ? .unknownTopicOrPartition : .unsupportedVersion))
-        } asyncHandler: { replicaManager, key, lookup, reply in
-            OffsetLookup.resolve(replicaManager, key, lookup, reply: reply)
-        } finish: { results in
-            let queries = firstRecordQueries(request, items.map(\.key), results)
+        let results = Mutex(lookups.map(resultWithoutPartition))
+        PartitionQuery.run(on: shard.replicaManager, keys, readsHighWatermark: !reader.isFollower) {
+            [lookups] replicaManager, key, position, done in
+            OffsetLookup.resolve(replicaManager, key, lookups[position]) { result in
+                results.withLock { $0[position] = result }
+                done()
+            }
+        } finish: { [keys] in
+            let results = results.withLock { $0 }
+            let queries = firstRecordQueries(request, keys, results)
             FirstRecordLookup.run(on: shard.replicaManager, queries.map(\.query)) { records in
                 let byIndex = Dictionary(uniqueKeysWithValues: zip(queries.map(\.index), records))
-                context.respond(response(request, version, results, byIndex))
+                var response = response(request, version, results, byIndex)
+                if !isDistinct || response.topics.contains(where: \.partitions.isEmpty) {
+                    response.topics = response.topics.partitionMap(
+                        \.name, \.partitions, \.partitionIndex)
+                }
+                context.respond(response)
             }
         }
+    }
+
+    private static func reader(of request: ListOffsetsRequest, _ scope: RequestScope) -> FetchClient
+    {
+        guard request.replicaID < 0 else { return .follower(BrokerID(request.replicaID), .none) }
+        // Debugging tools (replica ID -2) may query any replica. Consumers must query the leader.
+        let location =
+            request.replicaID == -2
+            ? ClientLocation(rack: "", listener: scope.context.listener.name, isTool: true) : nil
+        return .consumer(readCommitted: request.isolationLevel == 1, at: location)
+    }
+
+    /// Returns the result of a lookup that reaches no partition.
+    private static func resultWithoutPartition(_ lookup: PartitionLookup) -> PartitionLookupResult {
+        PartitionLookupResult(
+            index: lookup.index,
+            error: lookup.isDuplicate
+                ? .invalidRequest
+                : (lookup.isSupported ? .unknownTopicOrPartition : .unsupportedVersion))
     }
 
     /// Returns the timestamp lookups in the extension fields, each with the position of its partition in the
@@ -111,6 +131,7 @@ enum ListOffsetsHandler {
         var next = results.enumerated().makeIterator()
         for topic in request.topics {
             var entry = ListOffsetsResponse.ListOffsetsTopicResponse(name: topic.name)
+            entry.partitions.reserveCapacity(topic.partitions.count)
             for _ in topic.partitions {
                 guard let (index, lookupResult) = next.next() else { break }
                 var partition = ListOffsetsResponse.ListOffsetsPartitionResponse(
@@ -122,7 +143,6 @@ enum ListOffsetsHandler {
             }
             response.topics.append(entry)
         }
-        response.topics = response.topics.partitionMap(\.name, \.partitions, \.partitionIndex)
         return response
     }
 }

@@ -7,6 +7,7 @@ internal import Replication
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Synchronization
 internal import WireMessages
 
 /// The handler for OffsetForLeaderEpoch (v2 to v4), which returns the end offset of a leader epoch. Followers and
@@ -30,26 +31,25 @@ enum OffsetForLeaderEpochHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: OffsetForLeaderEpochRequest = try scope.request()
         let shard = scope.shard
-        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.KeyedQuery] = []
-        for topic in request.topics {
+        let keys = request.topics.flatMap { topic in
             let id = shard.context.image.topicID(named: topic.topic)
-            for partition in topic.partitions {
-                items.append(
-                    .init(
-                        key: id.map { PartitionKey($0, partition.partition) },
-                        query: PartitionLookup(
-                            index: partition.partition,
-                            currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch),
-                            epoch: LeaderEpoch(partition.leaderEpoch))))
+            return topic.partitions.map { entry in id.map { PartitionKey($0, entry.partition) } }
+        }
+        let lookups = request.topics.flatMap { topic in
+            topic.partitions.map {
+                PartitionLookup(
+                    index: $0.partition, currentLeaderEpoch: LeaderEpoch($0.currentLeaderEpoch),
+                    epoch: LeaderEpoch($0.leaderEpoch))
             }
         }
+        let results = Mutex(
+            lookups.map { PartitionLookupResult(index: $0.index, error: .unknownTopicOrPartition) })
         let context = scope.context
-        PartitionQuery.run(on: shard.replicaManager, items) { lookup in
-            PartitionLookupResult(index: lookup.index, error: .unknownTopicOrPartition)
-        } handler: { shard, key, lookup in
-            resolve(shard, key, lookup)
-        } finish: { results in
-            context.respond(response(request, results))
+        PartitionQuery.run(on: shard.replicaManager, keys) { replicaManager, key, position in
+            let result = resolve(replicaManager, key, lookups[position])
+            results.withLock { $0[position] = result }
+        } finish: {
+            context.respond(response(request, results.withLock { $0 }))
         }
     }
 

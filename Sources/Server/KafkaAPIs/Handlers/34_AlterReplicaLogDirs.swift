@@ -12,6 +12,7 @@ internal import Replicas
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Synchronization
 internal import WireMessages
 
 /// The handler for AlterReplicaLogDirs (v1 and v2), which moves replicas between the log directories of this broker
@@ -38,7 +39,7 @@ enum AlterReplicaLogDirsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: AlterReplicaLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        var items: [PartitionQuery<ReplicaMove, (TopicPartition, ErrorCode)>.KeyedQuery] = []
+        var items: [(key: PartitionKey?, move: ReplicaMove)] = []
         let cordoned = shard.context.brokerSettings.cordonedLogDirs
         for directory in request.dirs {
             let target = shard.replicaManager.storage.directories.first {
@@ -54,29 +55,30 @@ enum AlterReplicaLogDirsHandler {
             for topic in directory.topics {
                 let id = shard.context.image.topicID(named: topic.name)
                 for partition in topic.partitions {
-                    items.append(
-                        .init(
-                            key: id.map { PartitionKey($0, partition) },
-                            query: ReplicaMove(
-                                name: TopicPartition(topic.name, partition), target: target,
-                                targetError: targetError)))
+                    let move = ReplicaMove(
+                        name: TopicPartition(topic.name, partition), target: target,
+                        targetError: targetError)
+                    items.append((id.map { PartitionKey($0, partition) }, move))
                 }
             }
         }
         // As in Kafka, the last directory counts for a partition that the request lists twice.
-        PartitionQuery.run(on: shard.replicaManager, items.lastOfEach(\.query.name)) { move in
-            if let error = move.requestError { return (move.name, error) }
+        let moves = items.lastOfEach(\.move.name)
+        for (key, move) in moves where key == nil && move.requestError == nil {
             setPreferredLogDirectory(move, in: shard.replicaManager.storage)
-            return (move.name, .unknownTopicOrPartition)
-        } handler: { replicaManager, key, move in
-            if let error = move.requestError { return (move.name, error) }
+        }
+        let results = Mutex(
+            moves.map { ($0.move.name, $0.move.requestError ?? .unknownTopicOrPartition) })
+        let keys = moves.map { $0.move.requestError == nil ? $0.key : nil }
+        PartitionQuery.run(on: shard.replicaManager, keys) { replicaManager, key, position in
+            let move = moves[position].move
             let error = replicaManager.move(key, to: move.target)
             if error == .replicaNotAvailable {
                 setPreferredLogDirectory(move, in: replicaManager.storage)
             }
-            return (move.name, error)
-        } finish: { results in
-            context.respond(response(results))
+            results.withLock { $0[position].1 = error }
+        } finish: {
+            context.respond(response(results.withLock { $0 }))
         }
     }
 

@@ -8,6 +8,7 @@ internal import Replicas
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Synchronization
 internal import WireMessages
 
 /// The handler for DescribeProducers (v0), which returns the producer state of partitions (KIP-664). Followers serve
@@ -22,20 +23,20 @@ enum DescribeProducersHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request = limitingRepeats(in: try scope.request(), scope)
         let shard = scope.shard
-        var items: [PartitionQuery<Int32, PartitionLookupResult>.KeyedQuery] = []
-        for topic in request.topics {
+        let keys = request.topics.flatMap { topic in
             let id = shard.context.image.topicID(named: topic.name)
-            for index in topic.partitionIndexes {
-                items.append(.init(key: id.map { PartitionKey($0, index) }, query: index))
-            }
+            return topic.partitionIndexes.map { index in id.map { PartitionKey($0, index) } }
         }
+        let results = Mutex(
+            request.topics.flatMap(\.partitionIndexes).map {
+                PartitionLookupResult(index: $0, error: .unknownTopicOrPartition)
+            })
         let context = scope.context
-        PartitionQuery.run(on: shard.replicaManager, items) { index in
-            PartitionLookupResult(index: index, error: .unknownTopicOrPartition)
-        } handler: { shard, key, index in
-            resolve(shard, key, index)
-        } finish: { results in
-            context.respond(response(request, results))
+        PartitionQuery.run(on: shard.replicaManager, keys) { replicaManager, key, position in
+            let result = resolve(replicaManager, key)
+            results.withLock { $0[position] = result }
+        } finish: {
+            context.respond(response(request, results.withLock { $0 }))
         }
     }
 
@@ -43,6 +44,9 @@ enum DescribeProducersHandler {
     private static func limitingRepeats(
         in request: DescribeProducersRequest, _ scope: RequestScope
     ) -> DescribeProducersRequest {
+        if request.topics.hasDistinctPartitions(topic: \.name, partitions: \.partitionIndexes) {
+            return request
+        }
         let entries = request.topics.enumerated().flatMap { position, topic in
             topic.partitionIndexes.map {
                 (position: position, name: TopicPartition(topic.name, $0))
@@ -57,9 +61,9 @@ enum DescribeProducersHandler {
     }
 
     private static func resolve(
-        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ index: Int32
+        _ replicaManager: ReplicaManager, _ key: PartitionKey
     ) -> PartitionLookupResult {
-        var result = PartitionLookupResult(index: index)
+        var result = PartitionLookupResult(index: key.partition)
         guard let partition = replicaManager.partitions[key] else {
             result.error = replicaManager.missingPartitionResult(of: key).error
             return result

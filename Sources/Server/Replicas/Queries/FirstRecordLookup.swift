@@ -3,6 +3,7 @@ internal import LogDirectories
 internal import LogStorage
 package import Model
 internal import ServerCore
+internal import Synchronization
 
 /// The first record at or after an offset, as far as consumer lag needs it.
 package enum FirstRecord: Equatable, Sendable {
@@ -54,20 +55,17 @@ package enum FirstRecordLookup {
     package static func run(
         on home: ReplicaManager, _ queries: [Query], finish: @escaping ([[FirstRecord]]) -> Void
     ) {
-        typealias Lookup = PartitionQuery<Range<Offset>, FirstRecord>
-        let items = queries.flatMap { query in
-            query.offsets.map { offset in
-                Lookup.KeyedQuery(
-                    key: offset < query.end ? query.key : nil,
-                    query: min(offset, query.end)..<query.end)
-            }
+        guard !queries.isEmpty else { return finish([]) }
+        let ranges = queries.flatMap { query in
+            query.offsets.map { (key: query.key, offsets: min($0, query.end)..<query.end) }
         }
-        Lookup.run(on: home, items) { _ in
-            .absent
-        } handler: { replicaManager, key, range in
-            firstRecord(in: range, of: key, replicaManager)
-        } finish: { results in
-            var rest = results[...]
+        let results = Mutex(ranges.map { _ in FirstRecord.absent })
+        let keys = ranges.map { $0.offsets.isEmpty ? nil : $0.key }
+        PartitionQuery.run(on: home, keys) { replicaManager, key, position in
+            let record = firstRecord(in: ranges[position].offsets, of: key, replicaManager)
+            results.withLock { $0[position] = record }
+        } finish: {
+            var rest = results.withLock { $0 }[...]
             finish(
                 queries.map { query in
                     defer { rest = rest.dropFirst(query.offsets.count) }

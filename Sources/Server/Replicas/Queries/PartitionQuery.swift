@@ -2,122 +2,105 @@ package import Model
 internal import Ports
 internal import ServerCore
 
-/// A scatter-gather helper that runs one query per partition on that partition's event loop. The results are returned
-/// in request order on the calling loop.
-package enum PartitionQuery<Query: Sendable, Output: Sendable> {
-    /// A query and its target partition. An item without a key gets its result from `unresolved` immediately.
-    package struct KeyedQuery {
-        package let key: PartitionKey?
-        package let query: Query
+/// A scatter-gather helper that visits each partition of a request on that partition's event loop.
+///
+/// A visit receives the partition's position in the request, at which the caller stores the result. The helper is not
+/// generic over the results, because the compiler would not specialize it for callers in other modules.
+package enum PartitionQuery {
+    package typealias Visit = @Sendable (ReplicaManager, PartitionKey, _ position: Int) -> Void
+    /// A visit that calls `done` when it has finished, possibly later but on the same loop.
+    package typealias AsyncVisit =
+        @Sendable (ReplicaManager, PartitionKey, _ position: Int, _ done: @escaping () -> Void) ->
+        Void
 
-        package init(key: PartitionKey?, query: Query) {
-            self.key = key
-            self.query = query
-        }
+    private struct Target {
+        let key: PartitionKey
+        let position: Int
     }
 
-    /// Runs `handler` on each partition's loop, then calls `finish` with all results on the calling loop.
+    /// Calls `visit` for each key that is not nil, and then calls `finish` on the calling loop.
     ///
-    /// - Parameter readsHighWatermark: True if `handler` must see previously acknowledged writes (`ReadBarrier`).
+    /// - Parameter readsHighWatermark: True if `visit` must see previously acknowledged writes (`ReadBarrier`).
     package static func run(
-        on home: ReplicaManager, _ items: [KeyedQuery], readsHighWatermark: Bool = false,
-        unresolved: (Query) -> Output,
-        handler: @escaping @Sendable (ReplicaManager, PartitionKey, Query) -> Output,
-        finish: @escaping ([Output]) -> Void
+        on home: ReplicaManager, _ keys: [PartitionKey?], readsHighWatermark: Bool = false,
+        visit: @escaping Visit, finish: @escaping () -> Void
     ) {
-        run(
-            on: home, items, readsHighWatermark: readsHighWatermark, unresolved: unresolved,
-            asyncHandler: { owner, key, query, reply in reply(handler(owner, key, query)) },
-            finish: finish)
+        run(on: home, keys, readsHighWatermark: readsHighWatermark) { owner, key, position, done in
+            visit(owner, key, position)
+            done()
+        } finish: {
+            finish()
+        }
     }
 
-    /// Runs `asyncHandler` on each partition's loop, then calls `finish` with all results. The handler may reply later,
-    /// on the same loop. Each loop handles its partitions one at a time and yields when its time slice is used up.
+    /// Calls `asyncVisit` for each key that is not nil, and then calls `finish` on the calling loop. Each loop visits
+    /// its partitions one at a time, and yields when its time slice is used up.
     package static func run(
-        on home: ReplicaManager, _ items: [KeyedQuery], readsHighWatermark: Bool = false,
-        unresolved: (Query) -> Output,
-        asyncHandler handler: @escaping Handler, finish: @escaping ([Output]) -> Void
+        on home: ReplicaManager, _ keys: [PartitionKey?], readsHighWatermark: Bool = false,
+        asyncVisit visit: @escaping AsyncVisit, finish: @escaping () -> Void
     ) {
-        let gather = ResultCollector(count: items.count, finish: finish)
-        var routed: [(index: Int, key: PartitionKey, query: Query)] = []
-        var early: [(Int, Output)] = []
-        for (index, item) in items.enumerated() {
-            if let key = item.key {
-                routed.append((index, key, item.query))
-            } else {
-                early.append((index, unresolved(item.query)))
-            }
+        var targets: [Target] = []
+        targets.reserveCapacity(keys.count)
+        for case (let position, let key?) in keys.enumerated() {
+            targets.append(Target(key: key, position: position))
         }
-        for (index, result) in early { gather.record(index, result) }
-        let bound = LoopBound(gather, on: home.context.loop)
-        for (shard, list) in home.context.node.byShard(routed, \.key) {
-            home.peers[shard].run { replicaManager in
-                replicaManager.afterAcknowledgedWrites(
-                    to: readsHighWatermark ? list.map(\.key) : []
-                ) {
-                    Cursor(replicaManager: replicaManager, queries: list, handler: handler) {
-                        results in
-                        bound.run { gather in
-                            for (routed, result) in zip(list, results) {
-                                gather.record(routed.index, result)
-                            }
-                        }
-                    }.advance()
+        let byShard = home.context.node.byShard(targets) { $0.key }
+        let shards = LoopBound(
+            ResultCollector<Void>(count: byShard.count) { _ in finish() }, on: home.context.loop)
+        for (index, (shard, targets)) in byShard.enumerated() {
+            home.peers[shard].runCoalesced { replicaManager in
+                let cursor = Cursor(replicaManager, targets, visit) {
+                    shards.runCoalesced { $0.record(index, ()) }
                 }
+                guard readsHighWatermark else { return cursor.advance() }
+                replicaManager.afterAcknowledgedWrites(to: targets.map(\.key)) { cursor.advance() }
             }
         }
     }
-
-    package typealias Handler =
-        @Sendable (ReplicaManager, PartitionKey, Query, @escaping (Output) -> Void) -> Void
 
     /// The progress of one event loop through its partitions in a `PartitionQuery`.
     private final class Cursor {
         private let replicaManager: ReplicaManager
-        private let queries: [(index: Int, key: PartitionKey, query: Query)]
-        private let handler: Handler
-        private let finish: ([Output]) -> Void
-        private var results: [Output] = []
-        /// True while the cursor waits for an asynchronous reply from `handler`.
+        private let targets: [Target]
+        private let visit: AsyncVisit
+        private let finish: () -> Void
+        private var visitedCount = 0
+        /// True while the cursor waits for a visit that finishes later.
         private var isSuspended = false
 
         init(
-            replicaManager: ReplicaManager,
-            queries: [(index: Int, key: PartitionKey, query: Query)],
-            handler: @escaping Handler, finish: @escaping ([Output]) -> Void
+            _ replicaManager: ReplicaManager, _ targets: [Target], _ visit: @escaping AsyncVisit,
+            finish: @escaping () -> Void
         ) {
             self.replicaManager = replicaManager
-            self.queries = queries
-            self.handler = handler
+            self.targets = targets
+            self.visit = visit
             self.finish = finish
         }
 
         /// - Parameter isScheduled: True if the `TimeSliceScheduler` is running this call.
         func advance(isScheduled: Bool = false) {
-            let first = results.count
-            while results.count < queries.count {
-                let position = results.count
-                guard
-                    isScheduled && position == first
-                        || !replicaManager.context.timeSliceScheduler.isSliceOver
-                else {
+            let (first, scheduler) = (visitedCount, replicaManager.context.timeSliceScheduler)
+            while visitedCount < targets.count {
+                let index = visitedCount
+                guard isScheduled && index == first || !scheduler.isSliceOver else {
                     replicaManager.context.metrics.network.limitReached(.turnTime)
-                    return replicaManager.context.timeSliceScheduler.enqueue(
-                        isExpensive: position > 0
-                    ) {
+                    return scheduler.enqueue(isExpensive: index > 0) {
                         self.advance(isScheduled: true)
                     }
                 }
-                handler(replicaManager, queries[position].key, queries[position].query) { result in
-                    self.results.append(result)
-                    guard self.isSuspended else { return }
-                    self.isSuspended = false
-                    self.advance()
-                }
-                isSuspended = results.count == position
+                visit(replicaManager, targets[index].key, targets[index].position, visitFinished)
+                isSuspended = visitedCount == index
                 if isSuspended { return }
             }
-            finish(results)
+            finish()
+        }
+
+        private func visitFinished() {
+            visitedCount += 1
+            guard isSuspended else { return }
+            isSuspended = false
+            advance()
         }
     }
 }
