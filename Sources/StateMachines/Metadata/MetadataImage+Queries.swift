@@ -42,7 +42,7 @@ extension MetadataImage {
         _ body: (TopicImage, PartitionKey, PartitionImage) throws(E) -> Void
     ) throws(E) {
         for (id, topic) in topics {
-            for (number, partition) in topic.partitions {
+            try topic.partitions.visit { number, partition throws(E) in
                 try body(topic, PartitionKey(id, number), partition)
             }
         }

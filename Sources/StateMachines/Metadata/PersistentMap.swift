@@ -63,6 +63,9 @@ public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
         try root.modify(key, body)
     }
 
+    /// Calls `body` for each entry in ascending key order. This is faster than an iterator, which copies each value.
+    func visit<E: Error>(_ body: (Key, Value) throws(E) -> Void) throws(E) { try root.visit(body) }
+
     /// The entry with the smallest key.
     public var first: (key: Key, value: Value)? {
         var entries = makeIterator()

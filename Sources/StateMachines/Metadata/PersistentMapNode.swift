@@ -60,6 +60,11 @@ struct PersistentMapNode<Key: OrderedKey, Value: Sendable>: Sendable {
         return values[index]
     }
 
+    func visit<E: Error>(_ body: (Key, Value) throws(E) -> Void) throws(E) {
+        for child in children { try child.visit(body) }
+        for index in values.indices { try body(keys[index], values[index]) }
+    }
+
     mutating func modify<R, E: Error>(
         _ key: Key, _ body: (inout Value) throws(E) -> R
     ) throws(E) -> R? {

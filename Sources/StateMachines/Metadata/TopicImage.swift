@@ -22,6 +22,6 @@ public struct TopicImage: Equatable, Sendable {
     public func forEachPartition<E: Error>(
         _ body: (Int32, PartitionImage) throws(E) -> Void
     ) throws(E) {
-        for (number, partition) in partitions { try body(number, partition) }
+        try partitions.visit(body)
     }
 }

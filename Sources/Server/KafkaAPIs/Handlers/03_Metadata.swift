@@ -25,12 +25,13 @@ internal import WireMessages
 enum MetadataHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         guard let request = selectingTopics(of: try scope.request(), scope.context) else { return }
-        guard let cluster = scope.shard.controlPlane, namesUnknownTopic(request, scope) else {
-            return respond(to: request, scope)
+        guard namesUnknownTopic(request, scope) else { return respond(to: request, scope) }
+        guard let cluster = scope.shard.controlPlane else {
+            return createTopicsAndRespond(to: request, scope)
         }
         // The topic may have been created a moment ago through another broker.
         let bound = LoopBound(scope, on: scope.shard.context.loop)
-        cluster.run { $0.barrier.wait { bound.run { respond(to: request, $0) } } }
+        cluster.run { $0.barrier.wait { bound.run { createTopicsAndRespond(to: request, $0) } } }
     }
 
     /// Returns the request with only its topic IDs if it has any, because Kafka then ignores all topic names. Before
@@ -65,12 +66,17 @@ enum MetadataHandler {
         }
     }
 
-    private static func respond(to request: MetadataRequest, _ scope: RequestScope) {
-        let context = scope.context
-        let shard = scope.shard
-        let access = scope.access
-        let (missing, denied) = topicsToCreate(request, context.version, shard, access)
+    private static func createTopicsAndRespond(to request: MetadataRequest, _ scope: RequestScope) {
+        let (shard, version) = (scope.shard, scope.context.version)
+        let (missing, denied) = topicsToCreate(request, version, shard, scope.access)
         if !missing.isEmpty { shard.controlPlane?.run { $0.topicCreation.autoCreate(missing) } }
+        respond(to: request, scope, denied: denied)
+    }
+
+    private static func respond(
+        to request: MetadataRequest, _ scope: RequestScope, denied: [Identifier: ErrorCode] = [:]
+    ) {
+        let (context, shard, access) = (scope.context, scope.shard, scope.access)
         let namesTopics = request.topics?.isEmpty == false
         shard.metadataResponder.respond(to: scope, namesTopics: namesTopics) {
             response(request, context, shard, access, denied)
@@ -116,11 +122,14 @@ enum MetadataHandler {
         if request.includeClusterAuthorizedOperations, (8...10).contains(context.version) {
             response.clusterAuthorizedOperations = access.clusterOperations
         }
-        let builder = TopicMetadataBuilder(
-            shard: shard, listener: listener, version: context.version,
+        var builder = TopicMetadataBuilder(
+            shard: shard, replicas: ReplicaDescriber(shard.context, listener: listener),
+            version: context.version,
             includesOperations: request.includeTopicAuthorizedOperations, access: access)
         if let requested = request.topics, context.version >= 1 || !requested.isEmpty {
             var uniqueKeys: Set<RequestedTopicKey> = []
+            if requested.count > 1 { uniqueKeys.reserveCapacity(requested.count) }
+            response.topics.reserveCapacity(requested.count)
             for topic in requested
             where requested.count == 1 || uniqueKeys.insert(RequestedTopicKey(topic)).inserted {
                 response.topics.append(builder.topic(topic, failures))
@@ -172,12 +181,12 @@ private struct RequestedTopicKey: Hashable {
 /// A builder of the topic entries in a Metadata response for one listener.
 private struct TopicMetadataBuilder {
     let shard: Shard
-    let listener: String
+    var replicas: ReplicaDescriber
     let version: Int16
     let includesOperations: Bool
     let access: RequestAuthorizer?
 
-    func topic(
+    mutating func topic(
         _ requested: MetadataRequest.MetadataRequestTopic, _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse.MetadataResponseTopic {
         let name = requested.name ?? ""
@@ -204,7 +213,7 @@ private struct TopicMetadataBuilder {
         return missing
     }
 
-    func topic(_ topic: TopicImage) -> MetadataResponse.MetadataResponseTopic {
+    mutating func topic(_ topic: TopicImage) -> MetadataResponse.MetadataResponseTopic {
         var entry = MetadataResponse.MetadataResponseTopic(
             name: topic.name, topicID: topic.id.uuid,
             isInternal: InternalTopics.contains(topic.name))
@@ -218,17 +227,17 @@ private struct TopicMetadataBuilder {
         return entry
     }
 
-    private func partition(
+    private mutating func partition(
         _ number: Int32, _ partition: PartitionImage
     ) -> MetadataResponse.MetadataResponsePartition {
         var entry = MetadataResponse.MetadataResponsePartition(
             partitionIndex: number, leaderEpoch: partition.leaderEpoch.rawValue,
-            replicaNodes: partition.replicas.map(\.rawValue),
-            isrNodes: partition.isr.map(\.rawValue),
-            offlineReplicas: shard.context.offlineReplicas(of: partition).map(\.rawValue))
+            replicaNodes: replicas.ids(of: partition.replicas),
+            isrNodes: replicas.ids(of: partition.isr),
+            offlineReplicas: replicas.offlineReplicas(of: partition))
         if let leader = partition.leader, !shard.replicaManager.isIsolatedLeader(of: partition) {
             entry.leaderID = leader.rawValue
-            if shard.context.image.endpoint(of: leader, on: listener) == nil {
+            if !replicas.hasListener(leader) {
                 entry.errorCode = version >= 6 ? .listenerNotFound : .leaderNotAvailable
                 entry.leaderID = -1
             }

@@ -26,8 +26,8 @@ enum DescribeTopicPartitionsHandler {
             shard.context.brokerSettings.int("max.request.partition.size.limit"))
         let access = scope.access
         var page = Page(
-            shard: shard, listener: scope.context.listener.name, access: access,
-            remainingPartitions: limit)
+            replicas: ReplicaDescriber(shard.context, listener: scope.context.listener.name),
+            access: access, remainingPartitions: limit)
         var denied: [DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic] = []
         let start = request.cursor
         if request.topics.isEmpty {
@@ -61,8 +61,7 @@ enum DescribeTopicPartitionsHandler {
     }
 
     private struct Page {
-        let shard: Shard
-        let listener: String
+        var replicas: ReplicaDescriber
         let access: RequestAuthorizer?
         var remainingPartitions: Int
         var response = DescribeTopicPartitionsResponse()
@@ -91,6 +90,7 @@ enum DescribeTopicPartitionsHandler {
                 name: topic.name, topicID: topic.id.uuid,
                 isInternal: InternalTopics.contains(topic.name),
                 topicAuthorizedOperations: access.operations(onTopic: topic.name))
+            entry.partitions.reserveCapacity(min(topic.partitionCount, limit))
             topic.forEachPartition { number, partition in
                 guard number >= first, response.nextCursor == nil else { return }
                 guard remainingPartitions > 0 else {
@@ -111,7 +111,7 @@ enum DescribeTopicPartitionsHandler {
                 topicName: topic, partitionIndex: partition)
         }
 
-        private func partition(
+        private mutating func partition(
             _ number: Int32, _ partition: PartitionImage
         ) -> DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition {
             var entry =
@@ -119,14 +119,12 @@ enum DescribeTopicPartitionsHandler {
             entry.partitionIndex = number
             entry.leaderID = partition.leader?.rawValue ?? -1
             entry.leaderEpoch = partition.leaderEpoch.rawValue
-            entry.replicaNodes = partition.replicas.map(\.rawValue)
-            entry.isrNodes = partition.isr.map(\.rawValue)
-            entry.eligibleLeaderReplicas = partition.eligibleLeaderReplicas.map(\.rawValue)
-            entry.lastKnownElr = partition.lastKnownELR.map(\.rawValue)
-            entry.offlineReplicas = shard.context.offlineReplicas(of: partition).map(\.rawValue)
-            let isReachable = partition.leader.map {
-                shard.context.image.endpoint(of: $0, on: listener) != nil
-            }
+            entry.replicaNodes = replicas.ids(of: partition.replicas)
+            entry.isrNodes = replicas.ids(of: partition.isr)
+            entry.eligibleLeaderReplicas = replicas.ids(of: partition.eligibleLeaderReplicas)
+            entry.lastKnownElr = replicas.ids(of: partition.lastKnownELR)
+            entry.offlineReplicas = replicas.offlineReplicas(of: partition)
+            let isReachable = partition.leader.map { replicas.hasListener($0) }
             if isReachable == nil {
                 entry.errorCode = .leaderNotAvailable
             } else if isReachable == false {

@@ -3,14 +3,6 @@ internal import Model
 internal import ServerCore
 
 extension ShardContext {
-    /// Returns the replicas that are on a fenced or unknown broker, or in an offline log directory.
-    func offlineReplicas(of partition: PartitionImage) -> [BrokerID] {
-        zip(partition.replicas, partition.directories).filter { id, directory in
-            guard let broker = image.broker(id), !broker.isFenced else { return true }
-            return !broker.hasOnline(directory)
-        }.map(\.0)
-    }
-
     /// Returns the broker to advertise as the controller, to which clients send admin requests. Every broker forwards
     /// those requests, so this broker returns its own ID: it is known to be alive, whereas the active controller may
     /// just have failed. A fenced broker is not in the broker list and returns another broker's ID.
