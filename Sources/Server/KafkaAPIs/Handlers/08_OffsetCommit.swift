@@ -67,6 +67,9 @@ enum OffsetCommitHandler {
                     return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
                 })
         }
+        // The reordering is generic code of another module, which is slow and has no effect without these causes.
+        guard codes.contains(where: { $0 != .none }) || topics.contains(where: \.partitions.isEmpty)
+        else { return OffsetCommitResponse(topics: topics) }
         return OffsetCommitResponse(
             topics: topics.withUnknownPartitionsFirst(topicExists: image.hasTopic))
     }

@@ -177,38 +177,42 @@ extension GroupCoordinator {
             return GroupOffsetFetchResult(failing: request, groupError)
         }
         var result = GroupOffsetFetchResult(request.group)
-        guard let topics = request.topics else {
-            result.topics = allOffsets(request)
-            return result
-        }
-        // As in Kafka, the unknown and the unauthorized topics come last.
-        let ordered = topics.filter { $0.error == .none } + topics.filter { $0.error != .none }
-        result.topics = ordered.map { topic in
-            GroupOffsetFetchResult.Topic(
-                name: topic.name, id: topic.id,
-                partitions: topic.partitions.map { index in
-                    guard topic.error == .none else {
-                        return GroupOffsetFetchResult.Partition(index: index, error: topic.error)
-                    }
-                    return partition(
-                        index, of: topic.name, request,
-                        stateMachine.offset(
-                            of: request.group, topic.name,
-                            topic.id == .zero ? nil : topic.id, index))
-                })
-        }
+        result.topics = request.topics.map { offsets(of: $0, request) } ?? allOffsets(request)
+        if request.requiresStable { hideUnstableOffsets(in: &result) }
         return result
     }
 
-    /// Returns the OffsetFetch result for a partition whose committed offset is `found`.
-    private func partition(
-        _ index: Int32, of topic: Identifier, _ request: GroupOffsetFetchRequest,
-        _ found: CommittedOffset?
-    ) -> GroupOffsetFetchResult.Partition {
-        guard request.requiresStable, stateMachine.isUnstable(request.group, topic, index) else {
-            return GroupOffsetFetchResult.Partition(index: index, found: found)
+    private func offsets(
+        of topics: [GroupOffsetFetchRequest.Topic], _ request: GroupOffsetFetchRequest
+    ) -> [GroupOffsetFetchResult.Topic] {
+        // As in Kafka, the unknown and the unauthorized topics come last.
+        let ordered = topics.filter { $0.error == .none } + topics.filter { $0.error != .none }
+        return ordered.map { topic in
+            guard topic.error == .none else {
+                return .init(
+                    name: topic.name, id: topic.id,
+                    partitions: topic.partitions.map { .init(index: $0, error: topic.error) })
+            }
+            let found = stateMachine.offsets(
+                of: request.group, topic.name, topic.id == .zero ? nil : topic.id, topic.partitions)
+            return .init(
+                name: topic.name, id: topic.id,
+                partitions: zip(topic.partitions, found).map { .init(index: $0, found: $1) })
         }
-        return GroupOffsetFetchResult.Partition(index: index, error: .unstableOffsetCommit)
+    }
+
+    /// Replaces each offset for which a transaction has a pending commit by UNSTABLE_OFFSET_COMMIT.
+    private func hideUnstableOffsets(in result: inout GroupOffsetFetchResult) {
+        // Each access to the state machine from this module copies it.
+        let stateMachine = stateMachine
+        guard stateMachine.hasUnstableOffsets(result.group) else { return }
+        let group = result.group
+        for (position, topic) in result.topics.enumerated() {
+            result.topics[position].partitions = topic.partitions.map {
+                $0.error == .none && stateMachine.isUnstable(group, topic.name, $0.index)
+                    ? .init(index: $0.index, error: .unstableOffsetCommit) : $0
+            }
+        }
     }
 
     private func fetchError(_ request: GroupOffsetFetchRequest) -> ErrorCode? {
@@ -234,8 +238,7 @@ extension GroupCoordinator {
                 guard !request.usesIDs || id != .zero else { continue }
                 topics.append(GroupOffsetFetchResult.Topic(name: topic, id: id, partitions: []))
             }
-            topics[topics.count - 1].partitions.append(
-                self.partition(partition, of: topic, request, offset))
+            topics[topics.count - 1].partitions.append(.init(index: partition, found: offset))
         }
         return topics
     }

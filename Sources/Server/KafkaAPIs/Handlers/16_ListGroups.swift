@@ -8,7 +8,8 @@ internal import RequestPipeline
 internal import ServerCore
 internal import WireMessages
 
-/// The handler for ListGroups (v0 to v5), which lists the groups that this broker coordinates.
+/// The handler for ListGroups (v0 to v5), which lists the groups that this broker coordinates. As in Kafka,
+/// the list is not sorted.
 ///
 /// - v4: filters by group state (KIP-518).
 /// - v5: filters by group type (KIP-848).
@@ -18,27 +19,28 @@ enum ListGroupsHandler {
         let context = scope.context
         // DESCRIBE on the cluster allows listing every group.
         let access = scope.access?.isAllowed(.describe) == true ? nil : scope.access
-        let collector = GroupListingCollector(pendingCount: scope.shard.peers.count) {
-            error, groups in
-            context.respond(response(error, groups, wire))
+        let collector = ResultCollector<(error: ErrorCode, groups: [GroupListing])>(
+            count: scope.shard.peers.count
+        ) { results in
+            let error = results.first { $0.error != .none }?.error ?? .none
+            context.respond(response(error, results.flatMap(\.groups), wire))
         }
         let bound = LoopBound(collector, on: scope.shard.context.loop)
-        for peer in scope.shard.peers {
-            peer.run { shard in
+        for (index, peer) in scope.shard.peers.enumerated() {
+            peer.runCoalesced { shard in
                 var error = ErrorCode.none
                 var groups: [GroupListing] = []
                 for coordinator in shard.coordinatorManager.coordinatorsInOrder {
                     switch coordinator.rejection {
                     case nil:
-                        groups += coordinator.stateMachine.listing.filter {
-                            access.canSee(.group, $0.id)
-                        }
+                        groups += coordinator.stateMachine.listing
                     case .coordinatorLoadInProgress?: error = .coordinatorLoadInProgress
                     default: break
                     }
                 }
-                let (found, problem) = (groups, error)
-                bound.run { $0.record(found, problem) }
+                if access != nil { groups.removeAll { !access.canSee(.group, $0.id) } }
+                let result = (error, groups)
+                bound.runCoalesced { $0.record(index, result) }
             }
         }
     }
@@ -49,6 +51,7 @@ enum ListGroupsHandler {
         let states = Set(wire.statesFilter.map { $0.lowercased() })
         let types = Set(wire.typesFilter.map { $0.lowercased() })
         var response = ListGroupsResponse(errorCode: error)
+        response.groups.reserveCapacity(groups.count)
         for group in groups {
             guard states.isEmpty || states.contains(group.state.lowercased()),
                 types.isEmpty || types.contains(group.type)
@@ -59,25 +62,5 @@ enum ListGroupsHandler {
                     groupType: group.type))
         }
         return response
-    }
-}
-
-/// A collector for the group listings of all shards. Used only on the event loop that received the request.
-private final class GroupListingCollector {
-    private var pendingCount: Int
-    private var groups: [GroupListing] = []
-    private var error = ErrorCode.none
-    private let finish: (ErrorCode, [GroupListing]) -> Void
-
-    init(pendingCount: Int, finish: @escaping (ErrorCode, [GroupListing]) -> Void) {
-        self.pendingCount = pendingCount
-        self.finish = finish
-    }
-
-    func record(_ found: [GroupListing], _ problem: ErrorCode) {
-        groups += found
-        if problem != .none { error = problem }
-        pendingCount -= 1
-        if pendingCount == 0 { finish(error, groups.sorted { $0.id < $1.id }) }
     }
 }
