@@ -75,14 +75,19 @@ extension BrokerSettings {
 
     /// Returns the DescribeConfigs entries of a topic with `overrides`.
     public func topicEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
-        SettingTables.topic.compactMap { setting in
-            TopicConfiguration.resolve(setting.name, overrides: overrides, broker: self).map {
-                // A default that the controller has stored for the topic replaces the broker's values.
-                let isStoredDefault = overrides[setting.name] != nil && $0.source == .defaultConfig
-                let inherited = setting.brokerName.map(describedSynonyms) ?? []
-                return DescribedConfigEntry(
-                    $0, brokerSynonyms: isStoredDefault ? Array($0.synonyms.prefix(1)) : inherited)
-            }
+        SettingTables.topic.compactMap { topicEntry(of: $0, overrides) }
+    }
+
+    /// Returns the DescribeConfigs entry of one topic setting. The entry depends only on the setting's own override.
+    public func topicEntry(of setting: Setting, _ overrides: [String: String])
+        -> DescribedConfigEntry?
+    {
+        TopicConfiguration.resolve(setting.name, overrides: overrides, broker: self).map {
+            // A default that the controller has stored for the topic replaces the broker's values.
+            let isStoredDefault = overrides[setting.name] != nil && $0.source == .defaultConfig
+            let inherited = setting.brokerName.map(describedSynonyms) ?? []
+            return DescribedConfigEntry(
+                $0, brokerSynonyms: isStoredDefault ? Array($0.synonyms.prefix(1)) : inherited)
         }
     }
 

@@ -84,14 +84,19 @@ extension Shard: MetadataListener {
         let changed = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }
         // The balancer stores its progress twice a second. That must not rebuild the settings of every topic.
         if !changed.isEmpty, changed.allSatisfy({ $0.hasPrefix("balancer.") }) {
-            context.reloadBrokerSettings()
+            reloadBrokerSettings()
         } else {
             brokerSettingsChanged()
         }
     }
 
-    private func brokerSettingsChanged() {
+    private func reloadBrokerSettings() {
         context.reloadBrokerSettings()
+        describedConfigs = DescribedConfigs()
+    }
+
+    private func brokerSettingsChanged() {
+        reloadBrokerSettings()
         replicaManager.topicSettings.invalidateAll()
         coordinatorManager.groupSettingsChanged()
         shares.settingsChanged()

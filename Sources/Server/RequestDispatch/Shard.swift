@@ -38,6 +38,7 @@ package final class Shard {
     package var kraftVersion: Int16 = 0
     /// The API versions of the active controller, or nil until this broker has received them.
     package var controllerVersions: PeerAPIVersions?
+    package var describedConfigs = DescribedConfigs()
     /// All shards of the node by index, this one included. Set before the event loops serve requests.
     package private(set) var peers: [LoopBound<Shard>] = []
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.

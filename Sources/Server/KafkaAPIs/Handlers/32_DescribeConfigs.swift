@@ -58,21 +58,25 @@ enum DescribeConfigsHandler {
         }
         switch context.listener.kind {
         case .broker:
-            context.respond(response(to: request, NodeConfigView(shard)))
+            let view = NodeConfigView(shard)
+            context.respond(response(to: request, view, reusing: &shard.describedConfigs))
         case .controller:
             let node = shard.context.node
             scope.withController { controller in
-                context.respond(response(to: request, NodeConfigView(node, controller.image)))
+                var described = DescribedConfigs()
+                let view = NodeConfigView(node, controller.image)
+                context.respond(response(to: request, view, reusing: &described))
             }
         }
     }
 
     private static func response(
-        to request: DescribeConfigsRequest, _ view: NodeConfigView
+        to request: DescribeConfigsRequest, _ view: NodeConfigView,
+        reusing described: inout DescribedConfigs
     ) -> DescribeConfigsResponse {
         var response = DescribeConfigsResponse()
         var cache = ConfigCache()
-        response.results = request.resources.map { result($0, request, view, &cache) }
+        response.results = request.resources.map { result($0, request, view, &cache, &described) }
         return response
     }
 
@@ -86,7 +90,8 @@ enum DescribeConfigsHandler {
 
     private static func result(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource,
-        _ request: DescribeConfigsRequest, _ view: NodeConfigView, _ cache: inout ConfigCache
+        _ request: DescribeConfigsRequest, _ view: NodeConfigView, _ cache: inout ConfigCache,
+        _ described: inout DescribedConfigs
     ) -> DescribeConfigsResponse.DescribeConfigsResult {
         var result = DescribeConfigsResponse.DescribeConfigsResult(
             resourceType: resource.resourceType, resourceName: resource.resourceName)
@@ -97,7 +102,8 @@ enum DescribeConfigsHandler {
             result.errorMessage = message
             return result
         }
-        let entries: () -> [DescribedConfigEntry]
+        let describer = ConfigDescriber(settings: view.settings, request: request)
+        let configs: (inout DescribedConfigs) -> [ConfigCache.Config]
         let kind = ConfigResourceKind(rawValue: resource.resourceType)
         switch kind {
         case .topic:
@@ -110,11 +116,11 @@ enum DescribeConfigsHandler {
             if request.includeMirrorState {
                 result.encodedMirrorState = mirrorState(of: id, view.image)
             }
-            entries = { view.settings.topicEntries(view.overrides(.topic, resource.resourceName)) }
+            configs = { describer.topic(view.overrides(.topic, resource.resourceName), &$0) }
         case .broker where resource.resourceName.isEmpty:
-            entries = { view.settings.clusterDefaultEntries }
+            configs = { _ in describer.listed(view.settings.clusterDefaultEntries) }
         case .broker where view.isLocalNode(resource.resourceName):
-            entries = { view.settings.brokerEntries }
+            configs = describer.broker
         case .brokerLogger where view.isLocalNode(resource.resourceName):
             result.configs = cache.configs(of: resource, in: view.image) {
                 LoggerLevels.describe(view.logging)
@@ -128,21 +134,18 @@ enum DescribeConfigsHandler {
         case .group where resource.resourceName.isEmpty:
             return failure(.invalidRequest, "Group name must not be empty")
         case .group:
-            entries = { view.settings.groupEntries(view.overrides(.group, resource.resourceName)) }
+            let overrides = view.overrides(.group, resource.resourceName)
+            configs = { _ in describer.listed(view.settings.groupEntries(overrides)) }
         case .clientMetrics where resource.resourceName.isEmpty:
             return failure(.invalidRequest, "Client metrics subscription name must not be empty")
         case .clientMetrics:
-            entries = {
-                DescribedConfigEntry.clientMetrics(
-                    view.overrides(.clientMetrics, resource.resourceName))
-            }
+            let overrides = view.overrides(.clientMetrics, resource.resourceName)
+            configs = { _ in describer.listed(DescribedConfigEntry.clientMetrics(overrides)) }
         default:
             return failure(
                 .invalidRequest, "Resource type \(resource.resourceType) is not supported.")
         }
-        result.configs = cache.configs(of: resource, in: view.image) {
-            entries().filter(isListed).map { .init($0, request) }
-        }
+        result.configs = cache.configs(of: resource, in: view.image) { configs(&described) }
         if kind == .topic {
             showProtection(in: &result, view.image)
             showTargetFactor(in: &result, keys: resource.configurationKeys, view.image)
@@ -150,13 +153,6 @@ enum DescribeConfigsHandler {
             showReplicationDefaults(in: &result, view)
         }
         return result
-    }
-
-    /// As in Kafka, a throttle is listed only if it is set, because tools take any value for a throttle in effect.
-    private static func isListed(_ entry: DescribedConfigEntry) -> Bool {
-        entry.source != .defaultConfig
-            || entry.setting?.isInternal != true
-                && !SettingTables.throttleNames.contains(entry.name)
     }
 
     /// Adds the target replication factor of a topic that has one, if the request names that entry.
@@ -216,25 +212,5 @@ extension DescribeConfigsHandler.NodeConfigView {
         // Ignore invalid dynamic configs here. They were reported when the node applied the metadata.
         let settings = node.dynamicConfig.settings(with: DynamicConfigs(of: id, in: image)).settings
         self.init(nodeID: id, image: image, settings: settings, logging: node.logging)
-    }
-}
-
-extension DescribeConfigsResponse.DescribeConfigsResourceResult {
-    fileprivate init(_ entry: DescribedConfigEntry, _ request: DescribeConfigsRequest) {
-        self.init()
-        let isSensitive = entry.isSensitive
-        name = entry.name
-        value = isSensitive ? nil : entry.value
-        readOnly = entry.isReadOnly
-        configSource = entry.source.rawValue
-        self.isSensitive = isSensitive
-        // 0 is the type UNKNOWN.
-        configType = entry.setting?.kind.rawValue ?? 0
-        documentation = request.includeDocumentation ? entry.setting?.documentation : nil
-        guard request.includeSynonyms else { return }
-        synonyms = entry.synonyms.map {
-            DescribeConfigsResponse.DescribeConfigsSynonym(
-                name: $0.name, value: isSensitive ? nil : $0.value, source: $0.source.rawValue)
-        }
     }
 }
