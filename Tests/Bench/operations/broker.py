@@ -15,10 +15,8 @@ from support.security.logins import plain, scram
 SASL_PORT_OFFSET = 55
 USER, PASSWORD = "bench", "secret"
 SETTINGS = {
-    # By default, a cleaner looks for work only every 15 seconds.
-    "log.cleaner.backoff.ms": 200,
     # Some batches have old timestamps.
-    "log.retention.ms": -1,
+    "log.retention.ms": -1
 }
 # The plaintext listeners have the anonymous user, so only the clients of the SASL listener need ACLs.
 SECURE_SETTINGS = {

@@ -3,10 +3,12 @@
 import argparse
 import contextlib
 import functools
+import os
 import statistics
+import tempfile
 import time
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import distribution
 from apache_kafka import KAFKA, MARTLET, PORT_BASES, warm_up_kafka
@@ -23,6 +25,7 @@ BASELINE_PORT_BASE = PORT_BASES[MARTLET] + 20
 RUN_SECONDS, QUICK_RUN_SECONDS = 1.0, 0.25
 # The limit on each warm-up of Kafka with `--quick`, in seconds.
 QUICK_WARM_UP = 60
+FLOOR_SYNCS, FLOOR_WRITE_BYTES = 300, 128
 NAME_WIDTH, COLUMN_WIDTH = 58, 12
 
 # The CPU seconds of one step or one run of a tool, by column.
@@ -38,6 +41,11 @@ class Case(NamedTuple):
     @property
     def name(self) -> str:
         return self.entry.name.format(f"{self.size:,}")
+
+    @property
+    def setup(self) -> tuple[bool, tuple[tuple[str, Any], ...]]:
+        """Whether the case needs a secure node, and its further settings. Cases with the same setup share a node."""
+        return (self.entry.is_secure, self.entry.settings) if isinstance(self.entry, Operation) else (False, ())
 
 
 def measure_operation(broker: Broker, operation: Operation, size: int, seconds: float) -> float:
@@ -56,6 +64,9 @@ def measure_operation(broker: Broker, operation: Operation, size: int, seconds: 
 
 def measure_case(case: Case, brokers: dict[str, Broker], seconds: float) -> Costs:
     """Runs a case once on each broker."""
+    for broker in brokers.values():
+        # The broker may have closed an idle connection, and a failed case may have left unread responses.
+        broker.reconnect()
     if isinstance(case.entry, Operation):
         return {name: measure_operation(broker, case.entry, case.size, seconds) for name, broker in brokers.items()}
     costs = {}
@@ -84,7 +95,7 @@ def warm_up(kafka: Broker, cases: list[Case], seconds: float, options: argparse.
         warm_up_kafka(kafka.side, "operations", run_round, argparse.Namespace(report=options.report, warm_up=limit))
 
 
-def measure_cases(cases: list[Case], is_secure: bool, options: argparse.Namespace) -> dict[Case, Costs]:
+def measure_cases(cases: list[Case], options: argparse.Namespace) -> dict[Case, Costs]:
     """Starts one node of each system, and returns the median costs of each case that did not fail."""
     seconds = options.seconds or (QUICK_RUN_SECONDS if options.quick else RUN_SECONDS)
     systems = {OURS: (MARTLET, PORT_BASES[MARTLET], None)}
@@ -92,21 +103,34 @@ def measure_cases(cases: list[Case], is_secure: bool, options: argparse.Namespac
         systems[THEIRS] = (KAFKA, PORT_BASES[KAFKA], None)
     if options.baseline:
         systems[BASELINE] = (MARTLET, BASELINE_PORT_BASE, options.baseline)
+    is_secure, settings = cases[0].setup
     results = {}
     with contextlib.ExitStack() as stack:
-        brokers = {name: stack.enter_context(Broker(*system, is_secure)) for name, system in systems.items()}
+        brokers = {
+            name: stack.enter_context(Broker(*system, is_secure, **dict(settings))) for name, system in systems.items()
+        }
         if THEIRS in brokers:
             warm_up(brokers[THEIRS], cases, seconds, options)
         for case in cases:
             try:
                 runs = [measure_case(case, brokers, seconds) for _ in range(options.runs)]
-            except Exception as error:  # The remaining cases still run, on connections without unread responses.
+            except Exception as error:  # The remaining cases still run.
                 options.report.failed(case.name, error)
-                for broker in brokers.values():
-                    broker.reconnect()
             else:
                 results[case] = {column: statistics.median(run[column] for run in runs) for column in runs[0]}
     return results
+
+
+def sync_floor() -> float:
+    """Returns the CPU seconds of a small write to a preallocated file and of its sync, which no broker can avoid."""
+    with tempfile.TemporaryFile(buffering=0) as file:
+        file.write(bytes(FLOOR_SYNCS * FLOOR_WRITE_BYTES))
+        os.fsync(file.fileno())
+        began = time.thread_time()
+        for number in range(FLOOR_SYNCS):
+            os.pwrite(file.fileno(), b"x" * FLOOR_WRITE_BYTES, number * FLOOR_WRITE_BYTES)
+            os.fdatasync(file.fileno())
+        return (time.thread_time() - began) / FLOOR_SYNCS
 
 
 def print_table(title: str, results: dict[str, Costs]) -> None:
@@ -131,13 +155,13 @@ def print_table(title: str, results: dict[str, Costs]) -> None:
 
 def compare(cases: list[Case], options: argparse.Namespace) -> None:
     results: dict[Case, Costs] = {}
-    for is_secure in (False, True):
-        if selected := [case for case in cases if getattr(case.entry, "is_secure", False) == is_secure]:
-            results |= measure_cases(selected, is_secure, options)
+    for setup in dict.fromkeys(case.setup for case in cases):
+        results |= measure_cases([case for case in cases if case.setup == setup], options)
     for kind, title in ((Operation, "CPU microseconds of the broker"), (Tool, "CPU microseconds of the tool")):
         if rows := {case.name: costs for case, costs in results.items() if isinstance(case.entry, kind)}:
             print_table(title, rows)
             options.report.rows += [{"what": name, "cpu_seconds": costs} for name, costs in rows.items()]
+    options.report.row("floor: CPU time of one small write and its sync", sync_floor() * 1e6, "us", digits=0)
 
 
 def plan(options: argparse.Namespace) -> list[tuple[str, float, Callable[[], None]]]:

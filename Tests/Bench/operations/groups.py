@@ -5,9 +5,10 @@ import itertools
 import struct
 from collections.abc import Iterator
 
+from apache_kafka import MARTLET
 from operations.broker import Broker, Step, Topic, wait_for
 from operations.connection import Connection, Fields, Request, decode, request
-from operations.records import cycle, history, set_config
+from operations.records import TOPIC_RESOURCE, cycle, history, set_config
 from support.clients.raw_client import string
 
 MEMBER_ID_REQUIRED = 79
@@ -26,6 +27,21 @@ def commit_offsets(broker: Broker, partitions: int) -> Iterator[Step]:
     topic = broker.topic(partitions)
     with broker.temporary_groups() as (group,):
         yield cycle(broker.connection, [commit_request(group, topic, offset) for offset in range(10)])
+
+
+def commit_synced_offsets(broker: Broker, partitions: int) -> Iterator[Step]:
+    """Martlet syncs each commit, which is its default. Kafka keeps its default too, and does not sync."""
+
+    def set_durability(value: str) -> None:
+        if broker.implementation == MARTLET:
+            broker.connection.ask(set_config(TOPIC_RESOURCE, "__consumer_offsets", "flush.before.ack", value))
+
+    with contextlib.contextmanager(commit_offsets)(broker, partitions) as step:
+        set_durability("true")
+        try:
+            yield step
+        finally:
+            set_durability("false")
 
 
 def fetch_offsets(broker: Broker, partitions: int) -> Iterator[Step]:
@@ -57,12 +73,15 @@ def list_groups(broker: Broker, count: int) -> Iterator[Step]:
 class ClassicGroup:
     """A group of the classic protocol. Each member has its own connection, because a join blocks the connection."""
 
-    def __init__(self, name: str, topic: Topic, connections: list[Connection]) -> None:
+    def __init__(self, name: str, topic: Topic) -> None:
         self.name, self.topic, self.generation = name, topic, 0
-        self.members = {
-            connection.query("JoinGroup", [MEMBER_ID_REQUIRED], **self._join_fields(""))["MemberId"]: connection
-            for connection in connections
-        }
+        self.members: dict[str, Connection] = {}
+
+    def add(self, connections: list[Connection]) -> None:
+        for connection in connections:
+            response = connection.query("JoinGroup", [MEMBER_ID_REQUIRED], **self._join_fields(""))
+            self.members[response["MemberId"]] = connection
+        self.rebalance()
 
     def _join_fields(self, member: str) -> Fields:
         # The user data differs in each generation, so the first join starts a rebalance whichever member sends it.
@@ -96,8 +115,10 @@ class ClassicGroup:
 def classic_group(broker: Broker, size: int) -> Iterator[ClassicGroup]:
     with broker.temporary_groups() as (name,), contextlib.ExitStack() as stack:
         connections = [stack.enter_context(broker.connect()) for _ in range(size)]
-        group = ClassicGroup(name, broker.topic(PARTITIONS), connections)
-        group.rebalance()
+        group = ClassicGroup(name, broker.topic(PARTITIONS))
+        # The first rebalance of a group does not wait for the members that have only received their IDs.
+        group.add(connections[:1])
+        group.add(connections[1:])
         yield group
         broker.connection.query("LeaveGroup", GroupId=name, Members=[{"MemberId": id} for id in group.members])
 

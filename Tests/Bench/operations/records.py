@@ -155,6 +155,12 @@ def initialize_transactions(broker: Broker, name: str) -> Request:
     return request("InitProducerId", TransactionalId=name, TransactionTimeoutMs=60_000)
 
 
+def allocate_producer_id(broker: Broker, _: int) -> Iterator[Step]:
+    encoded = request("InitProducerId", TransactionalId=None)
+    # A broker returns a retriable error while it waits for its next block of IDs.
+    yield lambda: broker.connection.retry(encoded)
+
+
 def bump_producer_epoch(broker: Broker, _: int) -> Iterator[Step]:
     encoded = initialize_transactions(broker, broker.unique("transaction"))
     broker.connection.retry(encoded)
@@ -173,13 +179,13 @@ def fetch(broker: Broker, limit: int, tls: bool = False) -> Iterator[Step]:
         yield cycle(connection, [request("Fetch", **fetch_fields(topic, offset, limit)) for offset in offsets])
 
 
-def fetch_nothing(broker: Broker, partitions: int) -> Iterator[Step]:
+def fetch_nothing(broker: Broker, partitions: int, wait_ms: int = 0) -> Iterator[Step]:
     """Each step is an incremental fetch in a session whose partitions have no new records."""
     connection = broker.connection
     session = connection.query("Fetch", SessionEpoch=0, **fetch_fields(broker.topic(partitions), 0, 1 << 20))
     assert session["SessionId"], "the broker has not created a fetch session"
-    epochs = itertools.count(1)
-    yield lambda: connection.ask(request("Fetch", SessionId=session["SessionId"], SessionEpoch=next(epochs)))
+    epochs, fields = itertools.count(1), dict(SessionId=session["SessionId"], MinBytes=1, MaxWaitMs=wait_ms)
+    yield lambda: connection.ask(request("Fetch", SessionEpoch=next(epochs), **fields))
     connection.query("Fetch", SessionId=session["SessionId"])
 
 

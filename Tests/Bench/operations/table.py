@@ -10,6 +10,8 @@ from operations.admin import fixed, repeated
 from operations.broker import Broker, Step
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
+# By default, a cleaner looks for work only every 15 seconds.
+EAGER_CLEANER = (("log.cleaner.backoff.ms", 200),)
 
 
 @dataclass(frozen=True)
@@ -24,6 +26,8 @@ class Operation:
     total_size: int = 10**9
     # Whether the operation needs a node with an authorizer and a SASL listener.
     is_secure: bool = False
+    # The broker settings that would disturb other operations, as pairs of a name and a value.
+    settings: tuple[tuple[str, Any], ...] = ()
     # Whether a second step is possible. An unmeasured step then precedes each run.
     is_repeatable: bool = True
 
@@ -52,6 +56,7 @@ RECORDS = [
     Operation("Fetch at random offsets: {} bytes", records.fetch, (4_096, 1_000_000), 2 * 10**9),
     Operation("Fetch, TLS: {} bytes", partial(records.fetch, tls=True), (4_096, 1_000_000)),
     Operation("Fetch, idle session: {} partitions", records.fetch_nothing, (1, 1_000)),
+    Operation("Fetch, idle session that waits: {} partitions", partial(records.fetch_nothing, wait_ms=1), (1, 1_000)),
     Operation("Produce and waiting Fetch: {} consumers", records.deliver, (1, 20)),
     Operation("ListOffsets, latest: {} partitions", records.list_latest_offsets, (1, 1_000)),
     Operation("ListOffsets by timestamp: batches of {}", records.list_offsets_by_timestamp, (10, 1_000)),
@@ -62,10 +67,12 @@ RECORDS = [
     ),
     Operation("OffsetForLeaderEpoch: {} partitions", repeated("OffsetForLeaderEpoch", admin.leader_epochs), (1, 1_000)),
     Operation("DeleteRecords: {} partitions", records.delete_records, (1, 20), 1_900),
-    Operation("compaction: {} records", records.compact, (100_000, 3_000_000), is_repeatable=False),
+    Operation(
+        "compaction: {} records", records.compact, (100_000, 3_000_000), settings=EAGER_CLEANER, is_repeatable=False
+    ),
 ]
 TRANSACTIONS = [
-    Operation("InitProducerId, idempotent", fixed("InitProducerId", TransactionalId=None)),
+    Operation("InitProducerId, idempotent", records.allocate_producer_id),
     Operation("InitProducerId, transactional", records.bump_producer_epoch),
     Operation("transaction: {} partitions", records.transact, (1, 50)),
     Operation("transaction with an offset", partial(records.transact, commits_offset=True)),
@@ -74,6 +81,7 @@ TRANSACTIONS = [
 GROUPS = [
     Operation("FindCoordinator: {} groups", groups.find_coordinators, (1, 100)),
     Operation("OffsetCommit: {} partitions", groups.commit_offsets, (1, 100), 500_000),
+    Operation("OffsetCommit, synced only by Martlet: {} partitions", groups.commit_synced_offsets),
     Operation("OffsetFetch: {} partitions", groups.fetch_offsets, (1, 1_000)),
     Operation("classic group, heartbeat: {} members", groups.send_classic_heartbeats, (1, 50)),
     Operation("classic group, rebalance: {} members", groups.rebalance_classic_group, (1, 50)),
