@@ -102,6 +102,8 @@ package final class MySQLDatabase: CapturedDatabase {
         try catalog.tables { [database] in $0.schema == database }.map(\.name)
     }
 
+    package func partitionsOfCapturedTables() -> [(partition: TableName, table: TableName)] { [] }
+
     package func columns() throws -> [CapturedColumnDescription] {
         let query: SQLStatement = """
             SELECT table_name, column_name, data_type, column_key FROM information_schema.COLUMNS

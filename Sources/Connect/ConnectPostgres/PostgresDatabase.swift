@@ -145,6 +145,13 @@ package final class PostgresDatabase: CapturedDatabase {
 
     package func allTables() throws -> [TableName] { try catalog.tables().map(\.name) }
 
+    package func partitionsOfCapturedTables() throws -> [(partition: TableName, table: TableName)] {
+        let roots = Dictionary(try publishableTables().map { ($0.id, $0.name) }) { $1 }
+        return try catalog.tables().filter(\.isPartition).compactMap { partition in
+            roots[partition.rootID].map { (partition.name, $0) }
+        }
+    }
+
     package func columns() throws -> [CapturedColumnDescription] {
         let query: SQLStatement = """
             SELECT attrelid, attname FROM pg_attribute JOIN pg_type t ON t.oid = atttypid

@@ -129,6 +129,7 @@ struct CopySession {
             && !EmbeddedWorker.offsets(of: plan.captureName, inFile: state.offsetsFile).isEmpty
             && stored?.id == claim.stateID && stored?.cluster == cluster
             && state.isComplete(hasNode: topics == nil)
+        try claim.checkKeepsNamesHidden()
         if stored != nil {
             try DatabaseCheck(plan: plan, output: host.output).run(on: database, isNew: !continues)
         }

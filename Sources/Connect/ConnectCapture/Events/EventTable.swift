@@ -33,8 +33,9 @@ package final class EventTable {
         keyFields = key.compactMap { name in fields.first { $0.name == name } }
         for field in fields
         where try settings.includesColumn(field.name, of: name, formerPaths: field.formerPaths) {
-            valueFields.append(try applyingColumnSettings(to: field))
+            if let field = try applyingColumnSettings(to: field) { valueFields.append(field) }
         }
+        if settings.copiesTables { try withholdHiddenValues(of: fields) }
         try buildSchemas()
         for field in valueFields
         where settings.widenedColumns.contains(field.name, ofType: field.type.name, in: name) {
@@ -47,6 +48,31 @@ package final class EventTable {
         if settings.copiesTables, topic.utf8.count > SourceTopicName.lengthMax {
             warnings.onTableFailure?(name.description, SourceTopicName.lengthReason)
         }
+    }
+
+    /// Removes the fields that would reveal values which the settings hide. A migration can cause such fields at any
+    /// time. The table stops if its copy would be wrong without the fields.
+    private func withholdHiddenValues(of fields: [EventField]) throws {
+        guard settings.hidesColumns, try settings.captures(name) else { return }
+        let cause: String
+        if let path = try fields.flatMap(\.formerPaths).first(
+            where: settings.isColumnOfExcludedTable)
+        {
+            cause =
+                "The rows of \(name) come from the excluded table \(path.split(separator: ".").dropLast().joined(separator: ".")). "
+                + "Exclude the new name too."
+        } else if let hidden = keyFields.first(where: { key in
+            !valueFields.contains { $0.name == key.name && $0.redaction == nil }
+        }) {
+            cause =
+                "The column \(name).\(hidden.name) identifies the rows, but it is excluded or masked. "
+                + "Exclude the table, or give it a primary key without that column."
+        } else {
+            return
+        }
+        (keyFields, valueFields) = ([], [])
+        guard let stop = warnings.onTableFailure else { throw ConnectError(.failed, cause) }
+        stop(name.description, cause)
     }
 
     /// With `verification.mode=copy`, widens a column that cannot hold its current value, and throws a retriable error.
@@ -181,7 +207,8 @@ package final class EventTable {
             name: schemaName("Envelope"), row: rowSchema, source: sourceSchema)
     }
 
-    private func applyingColumnSettings(to field: EventField) throws -> EventField {
+    /// Returns nil if a copy must omit the field, because its mask does not apply to its type.
+    private func applyingColumnSettings(to field: EventField) throws -> EventField? {
         var field = field
         let path = "\(name).\(field.name)"
         let paths = [path] + field.formerPaths
@@ -190,7 +217,13 @@ package final class EventTable {
         }
         if let rule {
             field.apply(rule.redaction)
-            if keyFields.contains(where: { $0.name == field.name }) {
+            if settings.copiesTables {
+                let warning =
+                    "The copy omits the masked column \(path), because its type \(field.type.name) is not text."
+                warnings.set(
+                    "columnNotRedacted", about: path, field.redaction == nil ? warning : nil)
+                guard field.redaction != nil else { return nil }
+            } else if keyFields.contains(where: { $0.name == field.name }) {
                 warnings.set(
                     "keyNotRedacted", about: path,
                     "The record keys have the original values of \(path), because a mask applies only to an event's "

@@ -16,6 +16,9 @@ package final class CaptureSettings {
     private let tables: NameFilter
     package private(set) var keyColumns: [(tables: NamePatterns, columns: NamePatterns)] = []
     package private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
+    /// The columns of the tables that stay excluded after a rename. With `verification.mode=copy`, these are the tables
+    /// that `table.exclude.list` names without `.*`. A wildcard usually selects temporary names, which a rename ends.
+    private var columnsOfExcludedTables: NamePatterns?
     /// The widened columns, which the task or the reader restores from the offset.
     package var widenedColumns = WidenedColumns()
     /// The problems that validation found in the settings. A task starts only if this list is empty.
@@ -116,13 +119,18 @@ package final class CaptureSettings {
     /// True if the settings omit, mask or truncate any columns by name.
     package var hidesColumns: Bool {
         !redactions.isEmpty || !self[Keys.columnsExcluded].isEmpty
-            || !self[Keys.columnsIncluded].isEmpty
+            || !self[Keys.columnsIncluded].isEmpty || columnsOfExcludedTables != nil
     }
 
     /// Returns true if the settings omit, mask or truncate the column at `path`, which is `schema.table.column`. A
     /// connector must remember such a path, so that the column stays hidden after a rename.
     package func hidesColumn(_ path: String) throws(ConnectError) -> Bool {
-        try excludesOrRedactsColumn(path) ? true : !columns.accepts(path)
+        if try excludesOrRedactsColumn(path) { return true }
+        return try isColumnOfExcludedTable(path) ? true : !columns.accepts(path)
+    }
+
+    func isColumnOfExcludedTable(_ path: String) throws(ConnectError) -> Bool {
+        try columnsOfExcludedTables?.matches(path) ?? false
     }
 
     package func excludesOrRedactsColumn(_ path: String) throws(ConnectError) -> Bool {
@@ -178,6 +186,10 @@ package final class CaptureSettings {
             for (tables, columns) in try Self.parsePatternValuePairs(in: value, separator: ";") {
                 keyColumns.append((tables, try NamePatterns(list: columns)))
             }
+        } else if name == Keys.tablesExcluded.name, copiesTables {
+            let names = self[Keys.tablesExcluded].texts.filter { !$0.contains(".*") }
+            guard !names.isEmpty else { return }
+            columnsOfExcludedTables = try NamePatterns(names.map { #"(?:\#($0))\.[^.]*"# })
         }
     }
 

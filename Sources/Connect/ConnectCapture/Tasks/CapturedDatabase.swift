@@ -6,6 +6,9 @@ package protocol CapturedDatabase: AnyObject {
     /// Returns the tables of the database, including those that the connector's filters omit.
     func allTables() throws -> [TableName]
 
+    /// Returns the partitions that are tables themselves, and whose rows belong to a captured table.
+    func partitionsOfCapturedTables() throws -> [(partition: TableName, table: TableName)]
+
     /// Returns the columns of all tables that the connector's filters select.
     func columns() throws -> [CapturedColumnDescription]
 

@@ -59,6 +59,9 @@ final class CaptureSession {
             writer: writer, warnings: warnings, previousCommit: nil,
             reselector: reselector
         ) { relation in
+            guard try catalog.heirsOfExcludedTables(among: [relation.id]).isEmpty else {
+                return nil
+            }
             var relation = relation
             if try !hiddenColumns.annotate(&relation, catalog: catalog) {
                 writer.events.stop(

@@ -16,7 +16,9 @@ struct CatalogWatch {
         let query: SQLStatement = """
             SELECT nspname || '.' || relname, concat_ws(' ', c.oid, count(*), sum(version::text::bigint),
                 (SELECT sum(xmin::text::bigint)
-                    FROM (SELECT xmin FROM pg_enum UNION ALL SELECT xmin FROM pg_publication) e))
+                    FROM (SELECT xmin FROM pg_enum UNION ALL SELECT xmin FROM pg_publication
+                        UNION ALL SELECT a.xmin FROM pg_attribute a JOIN pg_class t ON t.oid = attrelid
+                            WHERE relkind = 'c') e))
             FROM (SELECT oid, xmin FROM pg_class WHERE oid >= 16384
                 UNION ALL SELECT attrelid, xmin FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0
                 UNION ALL SELECT indrelid, xmin FROM pg_index WHERE indrelid >= 16384 AND indisunique

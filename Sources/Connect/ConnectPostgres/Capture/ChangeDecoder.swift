@@ -33,16 +33,17 @@ final class ChangeDecoder {
     private let writer: PostgresEventWriter
     private let warnings: TaskWarnings
     private let reselector: ColumnReselector?
-    private let resolve: (Relation) throws -> CapturedTable
+    private let resolve: (Relation) throws -> CapturedTable?
 
     private var tables: [UInt32: KnownTable] = [:]
     private var transaction: OpenTransaction?
     private var (old, new) = (Tuple(), Tuple())
 
-    /// Creates a decoder. The closure `resolve` looks up the types and the key of a relation in the catalog.
+    /// Creates a decoder. The closure `resolve` looks up the types and the key of a relation in the catalog. It
+    /// returns nil if the catalog shows that the relation is not captured.
     init(
         writer: PostgresEventWriter, warnings: TaskWarnings, previousCommit: LSN?,
-        reselector: ColumnReselector?, resolve: @escaping (Relation) throws -> CapturedTable
+        reselector: ColumnReselector?, resolve: @escaping (Relation) throws -> CapturedTable?
     ) {
         (self.writer, self.warnings, settings) = (writer, warnings, writer.settings)
         self.reselector = reselector

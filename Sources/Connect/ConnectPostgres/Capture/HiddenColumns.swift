@@ -5,8 +5,8 @@ internal import SQLClient
 internal import TextFormats
 
 /// The record of the columns that the settings exclude or mask. The settings select columns by name, but this record
-/// identifies a column by its table's OID and its number, so that the column stays hidden after a rename. The record is
-/// stored in the offset.
+/// identifies a column by its table's OID and its number, so that the column stays hidden after a rename. A column is
+/// also hidden in the table's partitions and other heirs, even after they are detached. The offset stores the record.
 final class HiddenColumns {
     /// A row of the catalog `pg_attribute`.
     struct Attribute {
@@ -18,8 +18,8 @@ final class HiddenColumns {
         var path = ""
         /// True for a dropped or generated column, which a Relation message may or may not contain.
         var mayBeAbsent = false
-        /// The same column in the root of the table's partition tree, or nil if the table is not a partition.
-        var root: (table: UInt32, number: Int64)?
+        /// The same column in each table that this column's table inherits from.
+        var inherited: [Attribute] = []
         /// The paths under which the settings have hidden the column.
         var formerPaths: [String] = []
 
@@ -76,13 +76,17 @@ final class HiddenColumns {
         -> [NameSettingsCheck.RenamedColumn]
     {
         guard settings.hidesColumns else { return [] }
-        let attributes = try Self.attributes(of: coverage.captured.map(\.id), catalog: catalog)
+        let names = Dictionary(coverage.captured.map { ($0.id, $0.name) }) { $1 }
+        let recorded = settings.copiesTables ? coverage.tables : coverage.captured
+        let attributes = try Self.attributes(of: recorded.map(\.id), catalog: catalog)
         try record(attributes)
         let renamed = try attributes.filter {
-            try !$0.mayBeAbsent && !formerPaths(of: $0).isEmpty && !settings.hidesColumn($0.path)
+            try names[$0.table] != nil && !$0.mayBeAbsent && !formerPaths(of: $0).isEmpty
+                && !settings.hidesColumn($0.path)
         }
-        let excluded = try renamed.filter {
-            try formerPaths(of: $0).contains { try settings.excludesOrRedactsColumn($0) }
+        let excluded = try renamed.filter { column in
+            try formerPaths(of: column).contains { try settings.excludesOrRedactsColumn($0) }
+                && !column.inherited.contains { try settings.excludesOrRedactsColumn($0.path) }
         }
         let warning =
             "These columns stay excluded or masked, because the settings match their former names: "
@@ -95,7 +99,6 @@ final class HiddenColumns {
         }
         let missing = Set(paths.keys).subtracting(coverage.tables.map(\.id))
         if dropped == nil, !missing.isEmpty { dropped = (missing, try catalog.walPosition()) }
-        let names = Dictionary(coverage.captured.map { ($0.id, $0.name) }) { $1 }
         return renamed.compactMap { column in
             names[column.table].map { ($0, column.name, formerPaths(of: column)) }
         }
@@ -150,18 +153,21 @@ final class HiddenColumns {
     }
 
     private func formerPaths(of attribute: Attribute) -> [String] {
-        (paths[attribute.table]?[attribute.number] ?? [])
-            + (attribute.root.flatMap { paths[$0.table]?[$0.number] } ?? [])
+        paths[attribute.table]?[attribute.number] ?? []
     }
 
     private func record(_ attributes: [Attribute]) throws {
         var updated = paths
-        for attribute in attributes
-        where try updated[attribute.table]?[attribute.number]?.contains(attribute.path) != true
-            && !attribute.path.isEmpty && settings.hidesColumn(attribute.path)
-        {
-            updated[attribute.table, default: [:]][attribute.number, default: []]
-                .append(attribute.path)
+        for attribute in attributes {
+            let known =
+                ([attribute] + attribute.inherited).map(\.path)
+                + attribute.inherited.flatMap(formerPaths)
+            for path in known
+            where try updated[attribute.table]?[attribute.number]?.contains(path) != true
+                && !path.isEmpty && settings.hidesColumn(path)
+            {
+                updated[attribute.table, default: [:]][attribute.number, default: []].append(path)
+            }
         }
         if updated != paths { paths = updated }
     }
@@ -169,21 +175,27 @@ final class HiddenColumns {
     private static func attributes(of tables: [UInt32], catalog: PostgresCatalog) throws
         -> [Attribute]
     {
-        let ids = "{\(tables.map(String.init).joined(separator: ","))}"
+        let ancestors = try catalog.ancestors(of: tables)
+        let ids = tables + Set(ancestors.values.joined().map(\.id))
         let query: SQLStatement = """
-            SELECT a.attrelid, a.attnum, a.attname,
-                CASE WHEN NOT a.attisdropped THEN concat_ws('.', nspname, relname, a.attname) END,
-                a.attisdropped OR a.attgenerated <> '', r.attrelid, r.attnum
-            FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid JOIN pg_namespace n ON n.oid = relnamespace
-            LEFT JOIN pg_attribute r ON relispartition AND r.attrelid = pg_partition_root(c.oid)
-                AND r.attname = a.attname
-            WHERE a.attrelid = ANY (\(ids)::oid[]) AND a.attnum > 0 ORDER BY 1, 2
+            SELECT attrelid, attnum, attname,
+                CASE WHEN NOT attisdropped THEN concat_ws('.', nspname, relname, attname) END,
+                attisdropped OR attgenerated <> ''
+            FROM pg_attribute JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace
+            WHERE attrelid = ANY (\(ids.arrayLiteral)::oid[]) AND attnum > 0 ORDER BY 1, 2
             """
-        return try catalog.connection.rows(query, count: 7).map { row in
+        let rows = try catalog.connection.rows(query, count: 5).map { row in
             Attribute(
                 table: row[0].objectID, number: row[1].integer ?? 0, name: row[2].text ?? "",
-                path: row[3].text ?? "", mayBeAbsent: row[4].isTrue,
-                root: row[6].integer.map { (row[5].objectID, $0) })
+                path: row[3].text ?? "", mayBeAbsent: row[4].isTrue)
+        }
+        let columns = Dictionary(grouping: rows, by: \.table)
+        return tables.flatMap { columns[$0] ?? [] }.map { attribute in
+            var attribute = attribute
+            attribute.inherited = ancestors[attribute.table, default: []].compactMap { ancestor in
+                columns[ancestor.id]?.first { $0.name == attribute.name && !$0.path.isEmpty }
+            }
+            return attribute
         }
     }
 }

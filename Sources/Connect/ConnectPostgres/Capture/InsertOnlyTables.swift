@@ -85,7 +85,7 @@ final class InsertOnlyTables {
     private func stop(_ table: PostgresCatalog.Table, because cause: String) throws {
         guard let writer, !writer.skips(.update) || !writer.skips(.delete),
             table.name.description != settings.signalTable,
-            try settings.common.captures(table.name)
+            try settings.captures(table)
         else { return }
         let remedy =
             "Add a primary key without virtual columns, or set REPLICA IDENTITY FULL."

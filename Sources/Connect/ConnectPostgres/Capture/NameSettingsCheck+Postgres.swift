@@ -25,7 +25,7 @@ extension NameSettingsCheck {
         throws -> [(table: String, name: String)]
     {
         let tables = Dictionary(coverage.captured.map { ($0.id, $0.name.description) }) { $1 }
-        let ids = "{\(coverage.captured.map { String($0.id) }.joined(separator: ","))}"
+        let ids = coverage.captured.map(\.id).arrayLiteral
         let query: SQLStatement = """
             SELECT attrelid, attname FROM pg_attribute
             WHERE attrelid = ANY (\(ids)::oid[]) AND attnum > 0 AND NOT attisdropped

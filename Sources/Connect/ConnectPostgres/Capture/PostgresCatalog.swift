@@ -19,6 +19,7 @@ final class PostgresCatalog {
         var modifiedRows: Int64
         /// The OID of the root of the table's partition tree, or the table's own OID if the table is not a partition.
         var rootID: UInt32
+        var hasExcludedAncestor: Bool
     }
 
     /// The first OID that does not belong to a built-in object.
@@ -108,13 +109,16 @@ final class PostgresCatalog {
             WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
                 AND n.nspname NOT IN ('pg_catalog', 'information_schema')
             """
-        return try connection.rows(query, count: 10).map { row in
+        let rows = try connection.rows(query, count: 10)
+        let heirs = try heirsOfExcludedTables(among: rows.map { $0[0].objectID })
+        return rows.map { row in
             Table(
                 id: row[0].objectID,
                 name: TableName(schema: row[1].text ?? "", table: row[2].text ?? ""),
                 isPartitioned: row[3].isTrue, isPartition: row[4].isTrue, isUnlogged: row[5].isTrue,
                 hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40),
-                modifiedRows: row[9].integer ?? 0, rootID: row[8].objectID)
+                modifiedRows: row[9].integer ?? 0, rootID: row[8].objectID,
+                hasExcludedAncestor: heirs.contains(row[0].objectID))
         }.sorted { $0.name < $1.name }
     }
 
@@ -129,7 +133,7 @@ final class PostgresCatalog {
         let published = usesRoots ? try publishedTables([names.main, names.inserts]) : []
         return try all.filter {
             try !(usesRoots ? $0.isPartition && !published.contains($0.name) : $0.isPartitioned)
-                && settings.common.captures($0.name)
+                && settings.captures($0)
         }
     }
 

@@ -24,7 +24,7 @@ struct PublicationCoverage {
         let inserts = try catalog.publishedTables([names.inserts])
         insertOnly =
             inserts.isEmpty ? [] : inserts.subtracting(try catalog.publishedTables([names.main]))
-        captured = try tables.filter { try catalog.settings.common.captures($0.name) }
+        captured = try tables.filter { try catalog.settings.captures($0) }
         streamedRoots = Set(
             captured.filter { $0.isPartitioned && published.contains($0.name) }.map(\.rootID))
     }

@@ -50,7 +50,7 @@ final class PublicationMembers {
     }
 
     func isCaptured(_ table: Table) throws -> Bool {
-        try settings.common.captures(table.name) || table.name.description == settings.signalTable
+        try settings.captures(table) || table.name.description == settings.signalTable
     }
 
     /// Returns the captured tables that a publication must list. It lists a partitioned table only if it publishes
@@ -254,7 +254,7 @@ final class PublicationMembers {
 
     private func stopUnloggedTables(among tables: [Table]) throws {
         guard settings.stopsTables, !settings.copiesTables else { return }
-        for table in tables where try table.isUnlogged && settings.common.captures(table.name) {
+        for table in tables where try table.isUnlogged && settings.captures(table) {
             writer?.stop(
                 table.name, because: "The table \(table.name) is unlogged, so it writes no WAL.",
                 remedy: "Run ALTER TABLE \(table.name.sql) SET LOGGED, or exclude the table.")

@@ -71,7 +71,7 @@ struct ReplicationSetup {
         guard !settings.replicaIdentities.isEmpty else { return }
         for table in try catalog.tables() where !table.isUnlogged {
             let name = table.name.description
-            guard try settings.common.captures(table.name) || name == settings.signalTable else {
+            guard try settings.captures(table) || name == settings.signalTable else {
                 continue
             }
             let rule = try settings.replicaIdentities.first { try $0.tables.matches(name) }
@@ -91,7 +91,7 @@ struct ReplicationSetup {
             guard !table.hasReplicaIdentity, !table.isPartitioned, !table.isUnlogged else {
                 return false
             }
-            guard try settings.common.captures(table.name) else { return true }
+            guard try settings.captures(table) else { return true }
             return try !settings.replicaIdentities.contains {
                 try $0.tables.matches(table.name.description)
             }

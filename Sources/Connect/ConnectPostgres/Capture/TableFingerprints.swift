@@ -103,7 +103,7 @@ struct TableFingerprints {
     /// value for the rows that lack a new column.
     private static let structureSQL = """
         (SELECT string_agg(concat((atthasmissing OR atthasdef AND c.relkind = 'p')::int,
-                encode(convert_to(attname, 'UTF8'), 'hex'), ':', atttypid, ':', \(labelVersionsSQL)),
+                encode(convert_to(attname, 'UTF8'), 'hex'), ':', atttypid, ':', \(typeVersionsSQL)),
             ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
         (SELECT (indkey::int2[])[0:indnkeyatts - 1]::text FROM pg_index
             WHERE indrelid = c.oid AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
@@ -111,9 +111,18 @@ struct TableFingerprints {
         (SELECT sum(xmin::text::bigint)::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
         c.relfilenode::text
         """
-    private static let labelVersionsSQL = """
-        (SELECT sum(e.xmin::text::bigint) FROM pg_enum e
-            JOIN pg_type t ON enumtypid IN (t.oid, typelem, typbasetype) WHERE t.oid = atttypid)
+    /// The versions of the enum labels and of the composite types' attributes in a column's type, at any depth. A change
+    /// of either changes the text of the column's values without a change event.
+    private static let typeVersionsSQL = """
+        CASE WHEN atttypid >= 16384 THEN (WITH RECURSIVE parts(id) AS (SELECT atttypid UNION
+                SELECT part FROM parts JOIN pg_type t ON t.oid = id,
+                    unnest(ARRAY[typelem, typbasetype]
+                        || ARRAY(SELECT m.atttypid FROM pg_attribute m WHERE m.attrelid = typrelid)
+                        || ARRAY(SELECT rngsubtype FROM pg_range WHERE rngtypid = id)) part
+                WHERE part >= 16384)
+            SELECT sum(version::text::bigint) FROM parts JOIN pg_type t ON t.oid = id,
+                LATERAL (SELECT e.xmin FROM pg_enum e WHERE enumtypid = id
+                    UNION ALL SELECT m.xmin FROM pg_attribute m WHERE m.attrelid = typrelid) v(version)) END
         """
 
     /// Converts the values of `structureSQL`.
@@ -153,7 +162,7 @@ struct TableFingerprints {
             SELECT c.oid, concat_ws('/', c.oid, c.relfilenode, c.relpersistence, c.relreplident,
                     (SELECT xmin FROM pg_type WHERE oid = c.reltype),
                     (SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace),
-                    (SELECT string_agg(concat(a.xmin, ':', \(sql: Self.labelVersionsSQL)),
+                    (SELECT string_agg(concat(a.xmin, ':', \(sql: Self.typeVersionsSQL)),
                         ',' ORDER BY attnum) FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0),
                     (SELECT string_agg(concat(indexrelid, indisprimary, indisreplident, indisvalid), ','
                         ORDER BY indexrelid) FROM pg_index WHERE indrelid = c.oid AND indisunique),

@@ -6,8 +6,8 @@ internal import Ports
 internal import TextFormats
 internal import ToolKit
 
-/// The exclusive right to write to a destination. The file `martlet-copy.properties` there names the source, and the
-/// state directory that has written last.
+/// The exclusive right to write to a destination. The file `martlet-copy.properties` there names the source, the
+/// state directory that has written last, and the tables and columns that the flags have hidden.
 ///
 /// A file lock excludes other processes from a directory. In a bucket, the owner holds a lease: it rewrites the file
 /// every few seconds, and another state directory may take over only after the file has stayed unchanged.
@@ -86,6 +86,17 @@ final class DestinationClaim {
         }
     }
 
+    /// Throws if the flags lack a name that an earlier run has hidden, because one forgotten flag would publish the
+    /// values.
+    func checkKeepsNamesHidden() throws {
+        let earlier = stored?["hidden"]?.split(separator: ",").map(String.init) ?? []
+        let forgotten = earlier.filter { !context.plan.selection.hiddenNames.contains($0) }
+        guard !forgotten.isEmpty else { return }
+        throw ToolFailure.failed(
+            "An earlier run of this copy has excluded or masked \(forgotten.joined(separator: ", ")). Repeat its "
+                + "flags. To copy these values now, delete the line 'hidden' from \(location).")
+    }
+
     /// Makes a state the destination's writer.
     func assign(to stateID: String) throws { try write(stateID: stateID) }
 
@@ -112,6 +123,8 @@ final class DestinationClaim {
             "version": Self.formatVersion, "source": context.plan.source.identity, "state": stateID,
             "machine": context.plan.machine, "location": destination.location,
         ])
+        let hidden = context.plan.selection.hiddenNames.sorted()
+        if !hidden.isEmpty { next["hidden"] = hidden.joined(separator: ",") }
         if !destination.isLocal { next["lease"] = String(LinuxEntropy().next()) }
         let bytes = SharedBytes(utf8: next.text)
         if stored == nil {

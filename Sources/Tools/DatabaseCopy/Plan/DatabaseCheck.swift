@@ -9,7 +9,7 @@ struct DatabaseCheck {
     /// Throws unless the copy can start.
     ///
     /// - Parameter isNew: False if the copy continues. A problem of single tables is then only a warning, because it
-    ///   must not stop the other tables, and because the capture connector keeps a renamed column hidden.
+    ///   must not stop the other tables, and because the capture connector keeps the hidden values out of the copy.
     func run(on database: any CapturedDatabase, isNew: Bool) throws {
         let unmet = try database.unmetRequirements()
         guard unmet.allSatisfy({ $0.concernsSomeTables && !isNew }) else {
@@ -23,7 +23,9 @@ struct DatabaseCheck {
         let columns = try database.columns()
         let unmatched = try plan.selection.unmatchedNames(
             among: columns, tables: database.allTables())
-        let problems = try plan.selection.exposedColumns(among: columns) + (isNew ? unmatched : [])
+        let problems =
+            try plan.selection.exposedPartitions(among: database.partitionsOfCapturedTables())
+            + (isNew ? plan.selection.exposedColumns(among: columns) + unmatched : [])
         guard problems.isEmpty else { throw ToolFailure.failed(problems.joined(separator: "\n")) }
         for sentence in unmatched { output.error("Warning: \(sentence)") }
     }

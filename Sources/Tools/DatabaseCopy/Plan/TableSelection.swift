@@ -55,7 +55,25 @@ struct TableSelection: Sendable {
             }
     }
 
-    /// Returns a sentence for each column whose values would reach the copy although a flag hides the column.
+    /// The names of the tables and columns that the flags hide, in lower case.
+    var hiddenNames: Set<String> {
+        Set(names.filter { $0.key != "table" }.values.joined().map { $0.lowercased() })
+    }
+
+    /// Returns a sentence for each excluded partition whose rows would reach the copy of its table.
+    func exposedPartitions(among partitions: [(partition: TableName, table: TableName)]) throws
+        -> [String]
+    {
+        let excluded = try NamePatterns(
+            names["exclude-table", default: []].map { Self.pattern(for: $0, flag: "exclude-table") }
+        )
+        return try partitions.filter { try excluded.matches($0.partition.description) }.map {
+            "The partition \($0.partition) cannot be excluded, because its rows belong to \($0.table). "
+                + "Exclude that table instead."
+        }
+    }
+
+    /// Returns a sentence for each column that a flag cannot hide.
     func exposedColumns(among columns: [CapturedColumnDescription]) throws -> [String] {
         func matched(by flag: String) throws -> [CapturedColumnDescription] {
             try names[flag, default: []].flatMap { try matches(of: $0, flag, among: columns) }
