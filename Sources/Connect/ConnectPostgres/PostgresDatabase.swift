@@ -159,7 +159,7 @@ package final class PostgresDatabase: CapturedDatabase {
             """
         let texts = Dictionary(grouping: try connection.rows(query, count: 2)) { $0[0].objectID }
         let unlogged = try catalog.tables().filter {
-            try $0.isUnlogged && !$0.isPartition && settings.common.captures($0.name)
+            try $0.isUnlogged && !$0.isPartition && settings.captures($0)
         }
         return try (publishableTables() + unlogged).flatMap { table in
             let definition = try catalog.definition(ofTable: table.id)
@@ -194,7 +194,7 @@ package final class PostgresDatabase: CapturedDatabase {
                 "The replication slot \(slot) is in use by the server process \(process).",
                 remedy: "Stop the program that reads the slot.")
         }
-        try connection.execute("SELECT pg_drop_replication_slot(\(slot))")
+        try catalog.dropSlot()
         return true
     }
 

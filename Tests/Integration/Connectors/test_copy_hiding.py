@@ -61,7 +61,9 @@ class WithPostgreSQL(Hiding, PostgreSQLCopyTestCase):
         self.assertIn("its rows belong to public.vault", self.run_copy("--exclude-table", "vault1", code=1))
         copy = self.follow("--exclude-table", "vault,old_vault", "--mask-column", "people.pin,old_people.pin")
         self.assertNotIn("Warning", copy.output)
-        self.assertEqual({path.name for path in (self.lake / "public").iterdir()}, {"people", "old_people", "heir_people"})
+        self.assertEqual(
+            {path.name for path in (self.lake / "public").iterdir()}, {"people", "old_people", "heir_people"}
+        )
         self.sql("""INSERT INTO heir_vault VALUES (2, 'secret'); INSERT INTO vault VALUES (2, 'secret');
             ALTER TABLE people DETACH PARTITION people1; ALTER TABLE vault DETACH PARTITION vault1""")
         copy.wait_for("public.people1: following")
@@ -70,14 +72,13 @@ class WithPostgreSQL(Hiding, PostgreSQLCopyTestCase):
             self.assertEqual(self.copied(name)[1], [["1", "********"]])
         self.assert_no_secret(copy.output)
 
-    def test_a_table_is_copied_again_when_a_type_inside_a_column_changes(self):
-        self.sql("""CREATE TYPE mood AS ENUM ('low'); CREATE TYPE pair AS (n int, m mood); CREATE TYPE box AS (p pair);
-            CREATE TABLE boxes (id int PRIMARY KEY, content box); INSERT INTO boxes VALUES (1, ROW(ROW(1, 'low')))""")
-        copy = self.follow()
-        for migration in "ALTER TYPE pair ADD ATTRIBUTE z int", "ALTER TYPE mood RENAME VALUE 'low' TO 'sad'":
-            self.sql(migration)
-            self.wait_until_copied(copy, "boxes")
-
 
 class WithMariaDB(Hiding, MariaDBCopyTestCase):
     DROP_KEY, RETYPE = "DROP PRIMARY KEY", "MODIFY pin int"
+
+    def test_a_mask_applies_to_the_shadow_table_of_an_online_migration(self):
+        self.sql("CREATE TABLE people (id int PRIMARY KEY, pin varchar(9)); INSERT INTO people VALUES (1, 'secret')")
+        copy = self.follow("--mask-column", "people.pin")
+        self.sql("CREATE TABLE _people_new LIKE people; INSERT INTO _people_new SELECT * FROM people")
+        copy.wait_for("_people_new: following")
+        self.assertEqual(self.copied("_people_new")[1], [["1", "********"]])

@@ -29,7 +29,7 @@ package final class CheckRequester {
 
     private let writer: EventWriter
     private let checks: TableChecks
-    private let settings: CaptureSettings
+    let settings: CaptureSettings
     private let settingsDigest: String
     private var storedVersion: Int?
 

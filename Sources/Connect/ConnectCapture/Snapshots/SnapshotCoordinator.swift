@@ -136,7 +136,9 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
             recordProgress(in: &position)
             state = .idle
         } catch {
-            try position.snapshots.discardFirstIfInvalid(after: error, warnings: checks.warnings)
+            try position.snapshots.discardFirstIfInvalid(
+                after: error, warnings: checks.warnings,
+                stopsCopiedTable: checks.settings.copiesTables)
             reset()
         }
         return .handled(bytes: 0)

@@ -179,18 +179,25 @@ extension [SnapshotRequest] {
 
     /// Removes the first snapshot if a signal requested it and `error` shows that its query is invalid or not
     /// permitted. This method rethrows all other errors.
-    package mutating func discardFirstIfInvalid(after error: any Error, warnings: TaskWarnings)
+    ///
+    /// - Parameter stopsCopiedTable: True if the table of a failed copy stops, because sinks depend on that copy.
+    package mutating func discardFirstIfInvalid(
+        after error: any Error, warnings: TaskWarnings, stopsCopiedTable: Bool
+    )
         throws
     {
         let kind = error is MissingPrivilege ? .permission : (error as? SQLError)?.kind
         guard let first, first.kind != .initial, let kind,
             [.statement, .data, .permission].contains(kind)
         else { throw error }
-        warnings.set(
-            "snapshotFailed",
-            first.copiedTable.map { "The copy of \($0) has failed: \(error)" }
-                ?? "A requested snapshot has failed: \(error) Correct the cause, and send the signal again."
-        )
+        if stopsCopiedTable, let table = first.copiedTable {
+            warnings.onTableFailure?(table, "The table \(table) cannot be read. \(error)")
+        } else {
+            warnings.set(
+                "snapshotFailed",
+                "A requested snapshot has failed: \(error) Correct the cause, and send the signal again."
+            )
+        }
         removeFirst()
     }
 

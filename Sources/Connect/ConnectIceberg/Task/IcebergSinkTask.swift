@@ -160,9 +160,10 @@ final class IcebergSinkTask: SinkTask {
         }
         let logs = try services.assignedLogs()
         if services.settings.copiesDatabase {
-            for (name, _) in try tables.verify(
-                tables.all.filter { loaded.contains($0.name) }, against: logs)
-            {
+            let candidates = tables.all.filter { loaded.contains($0.name) }
+            let outdated = candidates.filter { $0.progress.position.isBeforeStart(of: logs) }
+            let diverged = try tables.verify(candidates, against: logs).map(\.0)
+            for name in diverged + outdated.map(\.name).filter({ !diverged.contains($0) }) {
                 try writer.confiningErrors(to: name) { try tables.awaitCopy(of: name) }
             }
         }

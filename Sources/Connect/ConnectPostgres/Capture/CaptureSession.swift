@@ -127,7 +127,11 @@ final class CaptureSession {
         let stream = try setup.startStream(
             on: replication, from: replay?.start ?? commit, withInserts: publications.streamsInserts
         )
-        reader = ReplicationReader(stream, slot: settings[PostgresKeys.slot])
+        let replacesSlot =
+            settings.copiesTables && settings[PostgresKeys.snapshotMode] == .whenNeeded
+        reader = ReplicationReader(
+            stream, slot: settings[PostgresKeys.slot],
+            dropSlot: replacesSlot ? catalog.dropSlot : nil)
         (snapshots.source.stream, reselector.reader) = (stream, reader)
         if let partial = position.partial {
             snapshots.source.assumeStreamed(transaction: partial.transactionID)

@@ -1,4 +1,6 @@
+internal import ConnectAPI
 internal import ConnectCapture
+internal import ConnectDatabase
 internal import SQLClient
 
 /// The queries about the tables that a table inherits from. PostgreSQL counts a partition as an heir of its partitioned

@@ -12,11 +12,13 @@ final class ReplicationReader {
 
     let stream: PostgresReplicationStream
     private let slot: String
+    /// Drops the slot, or is nil if only the user may drop the slot.
+    private let dropSlot: (() throws -> Void)?
     /// The messages that have been received, and that `read` has not yet returned.
     private var queue: ArraySlice<Message> = []
 
-    init(_ stream: PostgresReplicationStream, slot: String) {
-        (self.stream, self.slot) = (stream, slot)
+    init(_ stream: PostgresReplicationStream, slot: String, dropSlot: (() throws -> Void)?) {
+        (self.stream, self.slot, self.dropSlot) = (stream, slot, dropSlot)
     }
 
     /// Reads the next event into `buffer`. Returns nil if none arrives within `limit`.
@@ -51,6 +53,13 @@ final class ReplicationReader {
         } catch {
             let states = [Self.undefinedObjectState, PostgresReplicationStream.omittedChangesState]
             guard states.contains(error.sqlState ?? "") else { throw error }
+            if let dropSlot {
+                try dropSlot()
+                throw ConnectError(
+                    .retriable,
+                    "The publication was dropped, as by the restore of a dump, so all tables are copied again."
+                )
+            }
             throw ConnectError(
                 .fatal,
                 "The replication slot has a change from before the publication existed, and the server cannot decode "

@@ -166,9 +166,7 @@ struct ReplicationSetup {
             position.wal = history.identity
         }
         guard let state, !state.isLost, let confirmed = state.confirmed else {
-            if state != nil {
-                try catalog.connection.execute("SELECT pg_drop_replication_slot(\(slot))")
-            }
+            if state != nil { try catalog.dropSlot() }
             return StreamStart(
                 exportedSnapshot: try createSlot(on: replication, position: &position))
         }

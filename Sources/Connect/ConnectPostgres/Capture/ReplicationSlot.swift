@@ -44,3 +44,9 @@ struct ReplicationSlot {
             remedy: "Set slot.name to a name that no other slot of the server has.")
     }
 }
+
+extension PostgresCatalog {
+    func dropSlot() throws {
+        try connection.execute("SELECT pg_drop_replication_slot(\(settings[PostgresKeys.slot]))")
+    }
+}

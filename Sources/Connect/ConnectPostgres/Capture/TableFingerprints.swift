@@ -39,6 +39,8 @@ struct TableFingerprints {
         /// The value is nil if the table has no TOAST table. It is also nil if the publication lists the table by name,
         /// because PostgreSQL does not let such a table become unlogged.
         let toastTable: String?
+        /// The versions of the rows that attach a partition. They change if the partition was detached for a while.
+        let attachment: String
         let structure: TableStructure
     }
 
@@ -86,7 +88,8 @@ struct TableFingerprints {
     }
 
     /// Adds the partitions to the structure of a table. The stream omits the TRUNCATE of a partition that it publishes
-    /// under the root's name, so a partition with another file counts as a removed partition.
+    /// under the root's name, and the changes of a detached partition. A partition with another file or attachment
+    /// therefore counts as a removed partition.
     private func structure(
         of table: PostgresCatalog.Table, members: [PostgresCatalog.Table],
         versions: [UInt32: Versions]
@@ -94,7 +97,8 @@ struct TableFingerprints {
         guard var structure = versions[table.id]?.structure else { return nil }
         guard table.isPartitioned else { return structure }
         for id in members.filter({ !$0.isPartitioned }).map(\.id).sorted() {
-            structure.keyAndPartitions.append("\(id):\(versions[id]?.structure.file ?? "")")
+            structure.keyAndPartitions.append(
+                "\(id):\(versions[id]?.structure.file ?? ""):\(versions[id]?.attachment ?? "")")
         }
         return structure
     }
@@ -166,8 +170,7 @@ struct TableFingerprints {
                         ',' ORDER BY attnum) FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0),
                     (SELECT string_agg(concat(indexrelid, indisprimary, indisreplident, indisvalid), ','
                         ORDER BY indexrelid) FROM pg_index WHERE indrelid = c.oid AND indisunique),
-                    (SELECT string_agg(i.xmin::text, ',' ORDER BY inhrelid) FROM pg_inherits i
-                        WHERE inhrelid = ANY (lineage)),
+                    attachment,
                     (SELECT 'writer' FROM writers w WHERE w.relation = c.oid AND EXISTS (
                         SELECT FROM (SELECT p.xmin \(sql: hasFilters ? schemaVersions : "")
                             UNION ALL SELECT r.xmin FROM pg_publication_rel r
@@ -180,16 +183,18 @@ struct TableFingerprints {
                     + pg_stat_get_tuples_deleted(c.oid))::text,
                 (SELECT c.reltoastrelid::text WHERE c.relkind = 'r' AND c.reltoastrelid <> 0
                     AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid)),
-                \(sql: Self.structureSQL)
+                attachment, \(sql: Self.structureSQL)
             FROM pg_class c LEFT JOIN pg_publication p ON pubname = \(settings[PostgresKeys.publication]),
-                LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid) l(lineage)
+                LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid) l(lineage),
+                LATERAL (SELECT string_agg(i.xmin::text, ',' ORDER BY inhrelid) FROM pg_inherits i
+                    WHERE inhrelid = ANY (lineage)) i(attachment)
             WHERE c.relkind IN ('r', 'p') AND c.oid >= 16384 AND c.relpersistence <> 't'
             """
-        let rows = try catalog.connection.rows(query, count: 9).map { row in
+        let rows = try catalog.connection.rows(query, count: 10).map { row in
             let versions = Versions(
                 definition: row[1].text ?? "", publication: row[2].text ?? "",
-                writes: row[3].text ?? "", toastTable: row[4].text,
-                structure: Self.structure(from: row[5...].map { $0.text ?? "" }))
+                writes: row[3].text ?? "", toastTable: row[4].text, attachment: row[5].text ?? "",
+                structure: Self.structure(from: row[6...].map { $0.text ?? "" }))
             return (row[0].objectID, versions)
         }
         return Dictionary(rows) { first, _ in first }

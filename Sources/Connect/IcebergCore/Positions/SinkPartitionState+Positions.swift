@@ -40,3 +40,10 @@ extension SinkPartitionState {
             ? "the partition has another record at offset \(position.nextOffset - 1)" : nil
     }
 }
+
+extension TablePosition {
+    /// Returns true if a log has lost the offset that follows this position, as after the restore of an older table.
+    package func isBeforeStart(of logs: [SinkPartition: SinkPartitionState]) -> Bool {
+        partitions.contains { $1.nextOffset < logs[$0]?.offsets.lowerBound ?? 0 }
+    }
+}

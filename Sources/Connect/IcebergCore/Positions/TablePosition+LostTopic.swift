@@ -5,7 +5,7 @@ extension TablePosition {
         var next = TablePosition(owner: owner, epoch: epoch + 1)
         next.supersededConnectors = supersededConnectors
         next.defect = TableDefect(
-            "The table's topic was replaced, so the table lacks the changes in between.",
+            "The table's topic does not continue at the table's position, so the table lacks changes.",
             copyRequest: nil)
         return next
     }

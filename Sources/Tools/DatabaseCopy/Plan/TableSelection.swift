@@ -102,9 +102,16 @@ struct TableSelection: Sendable {
     private static func isColumn(_ flag: String) -> Bool { flag.hasSuffix("column") }
 
     private static func pattern(for name: String, flag: String) -> String {
-        let hasSchema = name.count { $0 == "." } > (isColumn(flag) ? 1 : 0)
-        let parts = name.split(separator: "*", omittingEmptySubsequences: false)
-        return (hasSchema ? "" : #"[^.]*\."#) + parts.map(literal).joined(separator: ".*")
+        var parts = name.split(separator: ".", omittingEmptySubsequences: false).map {
+            $0.split(separator: "*", omittingEmptySubsequences: false).map(literal).joined(
+                separator: ".*")
+        }
+        let table = parts.count - (isColumn(flag) ? 2 : 1)
+        // gh-ost and pt-online-schema-change migrate a table by copying its rows to a table with such a name.
+        if flag != "table" {
+            parts[table] = "(?:\(parts[table])|_+\(parts[table])_(?:new|old|gho|del))"
+        }
+        return (table > 0 ? "" : #"[^.]*\."#) + parts.joined(separator: #"\."#)
     }
 
     /// Returns a regular expression for exactly this text, which PCRE and PostgreSQL both accept.

@@ -129,6 +129,7 @@ final class CopyMonitor {
         guard var current = round, let reader else { return .waiting }
         try observeCapture(checks, tables: tables, reader: reader, round: &current)
         try requestCopiesOfDeletedTables(among: tables, from: checks)
+        requestCopiesOfRestoredTables(in: sink, from: checks)
         let verdict = current.verdict(
             committed: topicNames.compactMapValues { committed.offsets[$0] }, tables: tables)
         round = verdict == .inconclusive ? CatchUpRound(start: current.start) : current
@@ -207,6 +208,20 @@ final class CopyMonitor {
                 checks.withState { $0.tracker.requestCopy(of: name) }
             }
             lookedUp.insert(name)
+        }
+    }
+
+    /// Requests a copy of each table that waits for one without a request, as after its restore from a backup. The sink
+    /// can request a copy only with the table's next event.
+    private func requestCopiesOfRestoredTables(
+        in sink: EmbeddedWorker.Report, from checks: TableChecks
+    ) {
+        for status in sink.tables where status.state == .incomplete && status.copyRequest == nil {
+            guard let name = status.partitions.first.flatMap({ sourceTable(of: $0.topic) }),
+                idleSince[name].map({ context.uptime - $0 > Self.lookupDelay }) == true
+            else { continue }
+            checks.withState { $0.tracker.requestCopy(of: name) }
+            idleSince[name] = nil
         }
     }
 
