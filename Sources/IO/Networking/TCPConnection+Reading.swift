@@ -58,13 +58,14 @@ extension TCPConnection {
             reads += 1
             if let tls { readOnce(tls) } else { readOnce() }
         }
-        if tls == nil, isOpen, !isReadable { updateLowWaterMark() }
+        if isOpen, !isReadable { updateLowWaterMark() }
     }
 
     /// Raises the receive low-water mark, so that the rest of a large frame wakes the loop once instead of once per
     /// packet.
     private func updateLowWaterMark() {
-        let missing = reader.missingByteCount
+        // OpenSSL may hold an incomplete record, whose bytes will not arrive again.
+        let missing = reader.missingByteCount - (tls == nil ? 0 : TLSStream.recordMax)
         let range = Self.lowWaterMarkRange
         setLowWaterMark(missing < range.lowerBound ? 1 : min(missing, range.upperBound))
     }
@@ -73,8 +74,13 @@ extension TCPConnection {
     func setLowWaterMark(_ count: Int) {
         guard count != receiveLowWaterMark else { return }
         receiveLowWaterMark = count
+        setSocketOption(SO_RCVLOWAT, to: count)
+    }
+
+    /// Sets an option of the level `SOL_SOCKET`. A failure closes the connection.
+    func setSocketOption(_ option: Int32, to value: Int) {
         do throws(Errno) {
-            try socket?.set(SOL_SOCKET, SO_RCVLOWAT, count)
+            try socket?.set(SOL_SOCKET, option, value)
         } catch {
             finish(failure(error, "receive"))
         }
@@ -136,6 +142,7 @@ extension TCPConnection {
             deliver()
             finish(.invalidFrame(length: error.length))
         }
+        countTowardsAutomaticBuffer(count)
     }
 
     /// Passes the frames decoded from one socket read to the connection's handler.

@@ -63,6 +63,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var isReadScheduled = false
     /// The current receive low-water mark (`SO_RCVLOWAT`) in bytes.
     var receiveLowWaterMark = 1
+    /// The number of bytes to read until a limit from `limitReceiveBuffer` ends, or 0 if there is no such limit.
+    var bytesUntilAutomaticBuffer = 0
     /// Whether TLS must write before it can continue reading.
     var readsOnceWritable = false
     /// Whether `SocketOptions.handOff` has yet to decide on this connection.

@@ -226,7 +226,8 @@ final class SocketServer: ListenerManager {
             framing: .lengthPrefixed(limit: node.requestSizeMax),
             tls: node.security.tls(of: context.name),
             sendBufferBytes: node.socketBufferBytes("socket.send.buffer.bytes"),
-            receiveBufferBytes: node.socketBufferBytes("socket.receive.buffer.bytes"),
+            receiveBufferBytes: node.adaptsReceiveBuffers
+                ? 0 : node.socketBufferBytes("socket.receive.buffer.bytes"),
             backlog: settings.int("socket.listen.backlog.size"),
             idleTimeout: configuration.connectionsMaxIdle,
             rejectionThreshold: isLimited ? .rejectingClients : .rejectingAllConnections)

@@ -25,12 +25,6 @@ package final class ClientConnection: ConnectionHandler {
     static let inFlightBytesMax = 32 << 20
     /// The number of unsent response bytes at which the connection stops starting requests.
     static let unsentMax = 16 << 20
-    /// The number of partitions from which a Produce request that expects a response is *wide*. As in Kafka, the
-    /// connection reads no further request until a wide request has completed.
-    ///
-    /// A Java producer reserves a whole `batch.size` of its buffer for each batch in flight. Five wide requests
-    /// would exhaust that buffer, and the producer would send every batch almost empty.
-    package static let wideRequestPartitionsMin = 64
 
     /// How long the requests from one read may occupy the event loop.
     private static let requestTimeSliceMax = Duration.milliseconds(2)

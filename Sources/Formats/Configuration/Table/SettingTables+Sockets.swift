@@ -66,8 +66,9 @@ extension SettingTables {
                 "Maximum number of pending connections per listening socket."),
             .int(
                 "socket.receive.buffer.bytes", 102_400,
-                "Socket receive buffer size, or -1 for the kernel's automatic tuning."
-            ),
+                "Socket receive buffer size, or -1 for the kernel's automatic tuning. The default "
+                    + "applies only to connections that send Produce requests for 64 or more "
+                    + "partitions; the kernel tunes the others."),
             .int(
                 "socket.request.max.bytes", 104_857_600, valid: .atLeast(1),
                 "Maximum request size. A larger request closes the connection. A container's "

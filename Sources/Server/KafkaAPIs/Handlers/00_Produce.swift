@@ -38,7 +38,7 @@ enum ProduceHandler {
         let throttleEnd = shard.context.loop.now + throttleTime
         connection?.mute(for: throttleTime)
         let isWide = request.acks != 0 && plan.count >= ClientConnection.wideRequestPartitionsMin
-        if isWide { connection?.hasWideRequestInFlight = true }
+        if isWide { connection?.beginWideRequest() }
         let operation = ProduceOperation(partCount: plan.count) { outcomes in
             if isWide { connection?.hasWideRequestInFlight = false }
             let remainingThrottle = max(throttleEnd - shard.context.loop.now, .zero)

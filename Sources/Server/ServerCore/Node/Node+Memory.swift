@@ -20,6 +20,13 @@ extension Node {
         return min(configured, memory.socketBufferBytesMax ?? .max)
     }
 
+    /// True if the kernel sizes the receive buffer of an accepted connection until the connection sends wide requests.
+    /// The default of `socket.receive.buffer.bytes` then applies only to such connections.
+    public var adaptsReceiveBuffers: Bool {
+        configuration.settings.fromFile["socket.receive.buffer.bytes"] == nil
+            && memory.socketBufferBytes == nil
+    }
+
     /// Returns the reserve of the followers that have sent their current broker epoch, or the reserve of all other
     /// connections from brokers.
     public func peerReserve(isVerified: Bool) -> PeerReserve {

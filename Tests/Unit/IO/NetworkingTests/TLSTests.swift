@@ -80,6 +80,20 @@ struct TLSTests {
         #expect(try end(of: try server.accepted.take().recorder) == .closedByPeer)
     }
 
+    /// The server waits for the rest of a frame with `SO_RCVLOWAT`, while OpenSSL may hold most of a record.
+    @Test func `a large TLS frame is delivered although no bytes follow it`() throws {
+        var limited = try options(node)
+        limited.receiveBufferBytes = 100_000
+        let server = try LoopbackTestServer(limited, prepare: Self.echo)
+        let (client, recorder) = try server.connect(
+            try options(certificates.settings()), host: "localhost")
+        for size in stride(from: 30_000, to: 400_000, by: 9_973) {
+            let frame = SharedBytes([UInt8](repeating: UInt8(size & 0xff), count: size))
+            server.loop.post { client.connection.send([.bytes(frame.framed)]) }
+            #expect(try frames(1, of: recorder).map(\.array) == [frame.array])
+        }
+    }
+
     @Test func `cached and uncached file regions are sent in order over TLS`() throws {
         let server = try LoopbackTestServer(try options(node))
         let (_, recorder) = try server.connect(
