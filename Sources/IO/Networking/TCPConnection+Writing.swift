@@ -9,7 +9,10 @@ extension TCPConnection {
     /// cache.
     static let fileStepMax = 1 << 20
     /// The maximum number of file bytes that a TLS connection reads into memory at a time to encrypt and send them.
-    static let encryptedStepMax = 256 << 10
+    ///
+    /// The size is not a multiple of 4 KiB. OpenSSL's buffer often follows this buffer in the heap, and `memcpy` is 20
+    /// times slower on AMD Zen 3 if the target's position in its page is 1 to 31 bytes after the source's position.
+    static let encryptedStepMax = 254 << 10
     /// The number of file bytes that the connection tries to send when the socket buffer appears full. It must still
     /// write, because epoll reports writability again only after a write has failed with EAGAIN.
     static let fileStepMin = 32 << 10
