@@ -215,7 +215,7 @@ enum ModuleLayers {
         "CTLS": ModuleSet(modules: ["Networking"]),
 
         "Synchronization": ModuleSet(modules: [
-            "RegistryCore", "RegistryServer",
+            "RegistryCore", "RegistryServer", "Compression",
             "SQLClient", "NodeTools", "BackupTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
             "Bytes", "Telemetry", "Platform", "Networking", "LogDirectories", "LogStorage",
             "ServerCore", "ReplicaRecovery", "KRaftServer", "KafkaAPIs",

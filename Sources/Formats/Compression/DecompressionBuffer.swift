@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// The output buffer for decompression. It grows by doubling, up to one byte above its limit.
+/// The output buffer for decompression. It grows geometrically, up to one byte above its limit.
 ///
 /// The extra byte distinguishes output of exactly the limit from larger output, because some codecs report the end of
 /// the stream only on the next read.
@@ -11,17 +11,17 @@ struct DecompressionBuffer {
     private let limit: Int
     private let codec: CompressionCodec
 
-    /// Allocates an initial buffer of four times the input size, capped by `maxInitialCapacity` and the limit.
+    /// Allocates an initial buffer of eight times the input size, capped by `maxInitialCapacity` and the limit.
     init(codec: CompressionCodec, inputCount: Int, limit: Int) {
         self.codec = codec
         // Cap the limit so that `limit + 1` cannot overflow.
         self.limit = min(limit, Int.max - 1)
-        let guess = min(max(inputCount, 256) * 4, Self.maxInitialCapacity)
+        let guess = min(max(inputCount, 256) * 8, Self.maxInitialCapacity)
         storage = ByteStorage(capacity: min(guess, self.limit + 1))
     }
 
     /// The maximum initial size of the decompression buffer in bytes.
-    static let maxInitialCapacity = 256 << 10
+    static let maxInitialCapacity = 2 << 20
 
     /// The capacity at which the buffer stops doubling and grows to its size limit in one step. Doubling briefly needs
     /// two copies of the output, whereas reserved pages cost no memory until they are written.
@@ -41,7 +41,9 @@ struct DecompressionBuffer {
         let isLast =
             storage.capacity > limit / 2
             || storage.capacity >= Self.maxDoublingCapacity && limit <= Self.maxReservedCapacity
-        let capacity = isLast ? limit + 1 : storage.capacity * 2
+        // Small buffers grow faster, because copying repetitive data takes as long as decompressing it.
+        let factor = storage.capacity < Self.maxInitialCapacity / 4 ? 4 : 2
+        let capacity = isLast ? limit + 1 : min(storage.capacity * factor, limit + 1)
         let larger = ByteStorage(capacity: max(capacity, 1))
         // SAFETY: both buffers are at least `count` bytes long, and the new one is not shared yet.
         unsafe larger.unsafeMutableBytes.copyMemory(
@@ -63,6 +65,9 @@ struct DecompressionBuffer {
         precondition(bytes >= 0 && bytes <= storage.capacity - count, "write exceeds the buffer")
         count += bytes
     }
+
+    /// Returns the bytes that have been written from the position `start` on.
+    func written(from start: Int) -> SharedBytes { SharedBytes(storage, start..<count) }
 
     /// Returns the decompressed bytes. Throws `limitExceeded` if they exceed the buffer's size limit.
     func finish() throws(CompressionError) -> SharedBytes {

@@ -8,10 +8,12 @@ enum Zstandard {
         let storage = ByteStorage(capacity: bound)
         // SAFETY: the library writes at most `bound` bytes into a block of that size and reads
         // `bytes`.
-        let written = unsafe bytes.withUnsafeBytes { input in
-            unsafe ZSTD_compress(
-                storage.unsafeMutableBytes.baseAddress, bound, input.baseAddress, input.count,
-                Int32(level))
+        let written = try unsafe ZstandardContextPool.compression.withContext { context in
+            unsafe bytes.withUnsafeBytes { input in
+                unsafe ZSTD_compressCCtx(
+                    context, storage.unsafeMutableBytes.baseAddress, bound, input.baseAddress,
+                    input.count, Int32(level))
+            }
         }
         guard ZSTD_isError(written) == 0 else {
             throw .libraryFailed(.zstd, code: written)
@@ -21,12 +23,17 @@ enum Zstandard {
 
     static func decompress(_ bytes: SharedBytes, limit: Int) throws(CompressionError) -> SharedBytes
     {
+        try unsafe ZstandardContextPool.decompression.withContext {
+            context throws(CompressionError) in
+            unsafe _ = ZSTD_DCtx_reset(context, ZSTD_reset_session_only)
+            return try unsafe decompress(bytes, limit: limit, with: context)
+        }
+    }
+
+    private static func decompress(_ bytes: SharedBytes, limit: Int, with context: OpaquePointer)
+        throws(CompressionError) -> SharedBytes
+    {
         try unsafe bytes.withUnsafeBytes { input throws(CompressionError) in
-            guard let context = unsafe ZSTD_createDCtx() else {
-                throw .libraryFailed(.zstd, code: 0)
-            }
-            // SAFETY: the context was created above and is freed exactly once.
-            defer { unsafe _ = ZSTD_freeDCtx(context) }
             var source = unsafe ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
             var output = DecompressionBuffer(codec: .zstd, inputCount: input.count, limit: limit)
             // A hint of 0 means that a frame has just ended. Input that ends in any other state is truncated.

@@ -1,5 +1,6 @@
 import Bytes
 import Model
+import Synchronization
 import Testing
 
 @testable import Compression
@@ -142,6 +143,71 @@ struct CompressionTests {
         #expect(throws: CompressionError.limitExceeded(codec, limit: 1_048)) {
             try codec.decompress(both, limit: 1_048)
         }
+    }
+
+    @Test func `gzip rejects a member whose checksum or length is wrong`() throws {
+        let member = try CompressionCodec.gzip.compress(Self.text(1_000)).array
+        for index in member.count - 8..<member.count {
+            var damaged = member
+            damaged[index] ^= 1
+            for stream in [damaged, member + damaged, damaged + member] {
+                #expect(throws: CompressionError.corrupt(.gzip)) {
+                    try CompressionCodec.gzip.decompress(SharedBytes(stream), limit: 2_000)
+                }
+            }
+        }
+    }
+
+    @Test func `gzip verifies the checksum of a header that has one`() throws {
+        let member = try CompressionCodec.gzip.compress(Self.text(100)).array
+        var header = Array(member[..<10])
+        header[3] = 2
+        let checksum = RawCompression.crc32(of: header[...])
+        func stream(_ checksum: UInt32) -> SharedBytes {
+            let field = [checksum, checksum >> 8].map { UInt8(truncatingIfNeeded: $0) }
+            return SharedBytes([member, header, field, Array(member[10...])].flatMap { $0 })
+        }
+        #expect(try CompressionCodec.gzip.decompress(stream(checksum), limit: 200).count == 200)
+        #expect(throws: CompressionError.corrupt(.gzip)) {
+            try CompressionCodec.gzip.decompress(stream(checksum ^ 1), limit: 200)
+        }
+    }
+
+    /// The member has a correct checksum, and libdeflate decompresses it. Java and librdkafka cannot read it.
+    @Test func `gzip rejects a member that uses the reserved length code 286`() {
+        let member: SharedBytes = [
+            0x1f, 0x8b, 0x08, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0xff, 0x4b, 0x1c, 0x03, 0x00,
+            0x56, 0xfa, 0xc2, 0x34, 0x03, 0x01, 0x00, 0x00,
+        ]
+        #expect(throws: CompressionError.corrupt(.gzip)) {
+            try CompressionCodec.gzip.decompress(member, limit: 1_000)
+        }
+    }
+
+    @Test func `a reused zstd context does not continue an abandoned frame`() throws {
+        let text = Self.text(300_000)
+        let frame = try CompressionCodec.zstd.compress(text)
+        for _ in 0..<10 {
+            #expect(throws: CompressionError.truncated(.zstd)) {
+                try CompressionCodec.zstd.decompress(frame[0..<frame.count - 3], limit: text.count)
+            }
+            #expect(try CompressionCodec.zstd.decompress(frame, limit: text.count) == text)
+        }
+    }
+
+    @Test func `the zstd context pool reuses a context unless the context is large`() throws {
+        let calls = Mutex((created: 0, freed: 0, size: 0))
+        let pool = unsafe ZstandardContextPool(
+            create: {
+                calls.withLock { $0.created += 1 }
+                return unsafe OpaquePointer(bitPattern: 1)
+            }, size: { _ in calls.withLock { $0.size } },
+            free: { _ in calls.withLock { $0.freed += 1 } })
+        for _ in 0..<3 { try unsafe pool.withContext { _ in } }
+        #expect(calls.withLock { [$0.created, $0.freed] } == [1, 0])
+        calls.withLock { $0.size = ZstandardContextPool.contextBytesMax + 1 }
+        for _ in 0..<3 { try unsafe pool.withContext { _ in } }
+        #expect(calls.withLock { [$0.created, $0.freed] } == [3, 3])
     }
 
     @Test func `an LZ4 frame has 64 KiB independent blocks and no content size`() throws {
