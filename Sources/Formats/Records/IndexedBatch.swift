@@ -10,7 +10,9 @@ public struct RecordLocation: Sendable {
     public let timestamp: Timestamp
     // A batch has less than 2 GiB, so these fields cannot overflow. A length of -1 means null.
     private let keyStart, keyLength, valueStart, valueLength: Int32
-    fileprivate let headerCount, headersStart, end, sizeInBytes: Int32
+    fileprivate let headerCount, headersStart, end: Int32
+    /// The uncompressed encoded size of the record, including its length field.
+    public let sizeInBytes: Int32
 
     @inline(__always)
     init(_ fields: RecordFields, offset: Offset, timestamp: Timestamp, end: Int) {

@@ -7,7 +7,8 @@ internal import Model
 /// Offsets must ascend within the batch's range, but may have gaps from compaction. After an error, `next` returns nil.
 public struct RecordCursor {
     private let header: RecordBatchHeader
-    let decompressed: SharedBytes
+    /// The decompressed records, to which the results of `nextLocation` refer.
+    public let decompressed: SharedBytes
     private var reader: ByteReader
     private var index: Int32 = 0
     private var lastDelta: Int32 = -1
@@ -29,7 +30,7 @@ public struct RecordCursor {
 
     /// Validates the next record and returns its location in `decompressed`, or nil at the end of the batch.
     @inline(__always)
-    mutating func nextLocation() throws(RecordBatchError) -> RecordLocation? {
+    public mutating func nextLocation() throws(RecordBatchError) -> RecordLocation? {
         guard !hasEnded else { return nil }
         hasEnded = true
         guard index < header.recordCount else {

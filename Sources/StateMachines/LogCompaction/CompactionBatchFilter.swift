@@ -93,24 +93,30 @@ package struct CompactionBatchFilter {
         guard mustRetainBatch || !dropsRecords else { return .discarded }
 
         let records = try dropsRecords ? nil : batch.records(limit: limit)
-        var (count, bytes, hasTombstones) = (0, RecordBatchHeader.size, false)
-        try forEachRetained(of: records, in: header) { record in
-            if record.value == nil { hasTombstones = true }
-            // A delete horizon as the base timestamp makes each timestamp delta longer.
-            (count, bytes) = (count + 1, bytes + record.sizeInBytes + 10)
+        let survivors = try records.map { records throws(RecordBatchError) in
+            try self.survivors(of: records, in: header)
         }
+        let count = survivors?.count ?? 0
         let retainsAllRecords = count == Int(header.recordCount)
-        guard count > 0 else {
+        guard var records, let survivors, count > 0 else {
             guard mustRetainBatch else { return .discarded }
             return retainsAllRecords ? .unchanged : .rewritten(Self.emptyBatch(header))
         }
         let isFirstCleaning =
-            header.deleteHorizon == nil && (hasTombstones || (isFinished && header.isControl))
+            header.deleteHorizon == nil
+            && (survivors.hasTombstones || (isFinished && header.isControl))
         if retainsAllRecords, !isFirstCleaning { return .unchanged }
         let until = isFirstCleaning ? horizon : header.deleteHorizon
         var builder = RecordBatchBuilder(
-            Self.options(rebuilding: header, deleteHorizon: until), capacity: bytes)
-        try forEachRetained(of: records, in: header) { builder.append($0) }
+            Self.options(rebuilding: header, deleteHorizon: until),
+            capacity: survivors.batchBytesMax)
+        var index = 0
+        while let location = try records.nextLocation() {
+            if survivors.indices.contains(index) {
+                builder.append(Record(location, in: records.decompressed))
+            }
+            index += 1
+        }
         do throws(CompressionError) {
             return .rewritten(try builder.finish(lastOffset: header.lastOffset))
         } catch {
@@ -118,20 +124,34 @@ package struct CompactionBatchFilter {
         }
     }
 
-    private func forEachRetained(
-        of records: RecordCursor?, in batch: RecordBatchHeader, _ body: (Record) -> Void
-    ) throws(RecordBatchError) {
-        guard var records else { return }
-        while let record = try records.next() {
-            if batch.isControl || shouldRetain(record, in: batch) { body(record) }
-        }
+    /// The records of one batch that compaction retains.
+    private struct Survivors {
+        var indices = BitSet()
+        var count = 0
+        var batchBytesMax = RecordBatchHeader.size
+        var hasTombstones = false
     }
 
-    private func shouldRetain(_ record: Record, in batch: RecordBatchHeader) -> Bool {
-        guard record.offset <= map.latestOffset else { return true }
-        guard let key = record.key else { return false }
-        if let newest = map.offset(of: key), record.offset < newest { return false }
-        return record.value != nil || !isPastHorizon(batch)
+    private func survivors(of records: RecordCursor, in batch: RecordBatchHeader)
+        throws(RecordBatchError) -> Survivors
+    {
+        var (records, survivors, index) = (records, Survivors(), 0)
+        let (bytes, dropsTombstones) = (records.decompressed, isPastHorizon(batch))
+        while let record = try records.nextLocation() {
+            defer { index += 1 }
+            let isTombstone = record.value == nil
+            if !batch.isControl, record.offset <= map.latestOffset {
+                guard let key = record.key, !(isTombstone && dropsTombstones),
+                    !map.isSuperseded(record.offset, key: key, in: bytes)
+                else { continue }
+            }
+            survivors.indices.insert(index)
+            survivors.count += 1
+            // A delete horizon as the base timestamp makes each timestamp delta longer.
+            survivors.batchBytesMax += Int(record.sizeInBytes) + 10
+            if isTombstone { survivors.hasTombstones = true }
+        }
+        return survivors
     }
 
     /// Returns the options for a batch that keeps the base offset, the producer and the codec of `header`.

@@ -40,8 +40,8 @@ struct CompactionTask: SegmentRewriteTask {
         self.plan = plan
         self.fileSystem = fileSystem
         map = OffsetMap(
-            bytesMax: plan.resources.mapBytes, loadFactor: plan.resources.loadFactor,
-            secret: plan.resources.secret)
+            from: plan.firstDirty, bytesMax: plan.resources.mapBytes,
+            loadFactor: plan.resources.loadFactor, secret: plan.resources.secret)
         let first = plan.sources.firstIndex { $0.nextOffset > plan.firstDirty }
         phase = .mapping(source: first ?? plan.sources.count, position: 0)
         verifiedUpTo = plan.sources.first?.baseOffset ?? .zero
@@ -141,7 +141,7 @@ struct CompactionTask: SegmentRewriteTask {
             if try !transactions.onBatchRead(batch), !header.isControl {
                 let budget = plan.resources.decompression
                 let fits = try budget.decompressing { limit throws(RecordBatchError) in
-                    try addKeys(of: batch, limit: limit)
+                    try map.put(try batch.records(limit: limit))
                 }
                 guard fits else { return false }
             }
@@ -149,17 +149,6 @@ struct CompactionTask: SegmentRewriteTask {
             throw .corruptBatch(error)
         }
         map.advanceLatestOffset(header.lastOffset)
-        return true
-    }
-
-    private mutating func addKeys(of batch: RecordBatchView, limit: Int) throws(RecordBatchError)
-        -> Bool
-    {
-        var records = try batch.records(limit: limit)
-        while let record = try records.next() {
-            guard let key = record.key, record.offset >= plan.firstDirty else { continue }
-            guard map.put(key, at: record.offset) else { return false }
-        }
         return true
     }
 
