@@ -133,7 +133,8 @@ extension ProducerStateMachine {
                 effects: &effects)
         case _ where batch.sequence != nil && Self.sequenceErrors.contains(code):
             handleSequenceError(batch, of: queue, code: code, now: now, effects: &effects)
-        case .messageTooLarge where batch.recordCount > 1:
+        case .messageTooLarge where batch.recordCount > 1,
+            .recordListTooLarge where batch.recordCount > 1:
             queue.split(batch)
         case _ where code.retryPolicy != .fail:
             // Only NOT_ENOUGH_REPLICAS is always returned before the append.

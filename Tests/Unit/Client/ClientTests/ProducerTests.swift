@@ -346,13 +346,14 @@ struct ProducerTests {
         #expect(harness.deliveries.count == 1)
     }
 
-    @Test func `an oversized batch is split in order and keeps its sequence numbers`()
+    @Test(arguments: [ErrorCode.messageTooLarge, .recordListTooLarge])
+    func `an oversized batch is split in order and keeps its sequence numbers`(code: ErrorCode)
         throws
     {
         var harness = makeHarness()
         for token in UInt64(1)...5 { _ = try harness.send("t", 0, value: "\(token)", token: token) }
         try harness.advanceTime(by: .milliseconds(5))
-        try harness.respondToProduce(.messageTooLarge)
+        try harness.respondToProduce(code)
         try harness.respondToProduce(baseOffset: 10)
         try harness.respondToProduce(.messageTooLarge)
         let batches = try harness.pendingRequests.map { try harness.batches($0)[0].batch }
