@@ -40,6 +40,19 @@ public final class Producer: Sendable {
         }
     }
 
+    /// Sets the function that receives the result of each batch of the records from `enqueue(_:)`. The function runs on
+    /// the client's event loop and must not block.
+    package func reportBatches(to onDelivery: @escaping @Sendable (DeliveryReport) -> Void) {
+        base.post { $0.onDelivery = onDelivery }
+    }
+
+    /// Waits until the earlier records are in the producer's buffer, and passes `records` to the event loop. The caller
+    /// can prepare its next records while the loop appends these. The records have no delivery handlers.
+    package func enqueue(_ records: [ProducerRecord]) async {
+        await base.completion { $0.whenBuffered($1) }
+        base.post { for record in records { $0.send(record, token: 0) } }
+    }
+
     /// Performs a transaction operation. See `LoopProducer.perform` for the errors.
     public func perform(_ operation: TransactionOperation) async throws(ClientError) {
         if let error = await base.result({ $0.perform(operation, then: $1) }) { throw error }

@@ -22,23 +22,37 @@ public enum StandardStreams {
 
     /// Writes all bytes to standard output, blocking if necessary.
     public static func write(_ bytes: SharedBytes) throws(Errno) {
+        try unsafe bytes.withUnsafeBytes { unsafe writeAll($0) }.get()
+    }
+
+    /// Writes all bytes of an array to standard output, without copying them first.
+    public static func write(array bytes: [UInt8]) throws(Errno) {
+        try unsafe bytes.withUnsafeBytes { unsafe writeAll($0) }.get()
+    }
+
+    private static func writeAll(_ bytes: UnsafeRawBufferPointer) -> Result<Void, Errno> {
         var written = 0
         while written < bytes.count {
-            let rest = bytes.suffix(from: written)
-            // SAFETY: the kernel reads the bytes only while they are borrowed.
-            let count = unsafe rest.withUnsafeBytes { part in
-                unsafe Glibc.write(STDOUT_FILENO, part.baseAddress, part.count)
-            }
+            let rest = unsafe UnsafeRawBufferPointer(rebasing: bytes[written...])
+            // SAFETY: the kernel reads only the bytes of `rest`.
+            let count = unsafe Glibc.write(STDOUT_FILENO, rest.baseAddress, rest.count)
             if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw Errno(errno) }
+            guard count > 0 else { return .failure(Errno(errno)) }
             written += count
         }
+        return .success(())
     }
 
     /// Blocks until the reader of standard output closes its end.
     public static func waitForOutputToClose() {
         var output = pollfd(fd: STDOUT_FILENO, events: 0, revents: 0)
         while unsafe poll(&output, 1, -1) < 0, errno == EINTR {}
+    }
+
+    /// Whether a read from standard input would return without waiting for a writer.
+    public static var hasInput: Bool {
+        var input = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
+        return unsafe poll(&input, 1, 0) > 0
     }
 
     /// Whether standard input is a terminal.

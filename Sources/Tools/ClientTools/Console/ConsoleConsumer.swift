@@ -53,6 +53,7 @@ package enum ConsoleConsumer: Tool {
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
+        HostProcess.keepFreedMemory()
         let format = try ConsoleRecordFormat(arguments, host)
         let start = try start(arguments)
         let limit = try arguments.limit("max-messages")

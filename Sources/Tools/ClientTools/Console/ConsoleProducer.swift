@@ -46,6 +46,8 @@ package enum ConsoleProducer: Tool {
 
     /// The maximum number of bytes per read from standard input.
     private static let readBytes = 256 << 10
+    /// The default of `batch.size`. With Kafka's 16 KiB, the requests and their syncs would limit a bulk load.
+    private static let batchBytes = 256 << 10
     /// How long the final flush may take after a signal.
     private static let flushTimeout = Duration.seconds(5)
 
@@ -53,6 +55,7 @@ package enum ConsoleProducer: Tool {
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         InterruptHandler.onSignal { HostProcess.exit(ExitCode.interrupted) }
+        HostProcess.keepFreedMemory()
         let topic = try arguments.requiredIdentifier("topic")
         var reader = LineReader(try LineFormat(arguments, host), topic: topic)
         var client = try host.clientConfiguration(arguments, named: name)
@@ -60,6 +63,7 @@ package enum ConsoleProducer: Tool {
         var settings = ProducerConfiguration()
         // With `--sync`, only one record is in flight at a time, so lingering cannot fill a batch.
         settings.linger = arguments.has("sync") ? .zero : .milliseconds(1000)
+        settings.batchBytes = Self.batchBytes
         try settings.apply(properties)
         try apply(arguments, &settings, &client)
         // Check the cluster and the topic first, so that the tool fails before the user types any input.
@@ -70,16 +74,23 @@ package enum ConsoleProducer: Tool {
         let producer = Producer(client, producer: settings, runtime: try host.runtime())
         let failures = SendFailureReporter(host.output)
         let unacked = UnackedRecordCounter()
+        producer.reportBatches { report in
+            switch report.outcome {
+            case .written: unacked.acknowledge(report.tokens.count)
+            case .failed(let error): failures.record(error)
+            }
+        }
         closeOnSignal(producer, unacked: unacked, output: host.output)
         let isInteractive = StandardStreams.isInputTerminal
         var failed: ToolFailure?
+        var records: [ProducerRecord] = []
         var isAtEndOfInput = false
         while !isAtEndOfInput {
             if isInteractive {
                 host.output.text(">")
                 host.output.flush()
             }
-            var records: [ProducerRecord] = []
+            records.removeAll(keepingCapacity: true)
             do {
                 let block = try await input()
                 isAtEndOfInput = block.isEmpty
@@ -137,19 +148,11 @@ package enum ConsoleProducer: Tool {
         _ failures: SendFailureReporter, _ unacked: UnackedRecordCounter
     ) async {
         unacked.add(records.count)
-        guard isSync else {
-            await producer.enqueue(records) { _, result in
-                switch result {
-                case .success: unacked.acknowledge()
-                case .failure(let error): failures.record(error)
-                }
-            }
-            return
-        }
+        guard isSync else { return await producer.enqueue(records) }
         for record in records {
             do {
                 _ = try await producer.send(record)
-                unacked.acknowledge()
+                unacked.acknowledge(1)
             } catch {
                 failures.record(error)
             }
@@ -196,7 +199,7 @@ private final class UnackedRecordCounter: Sendable {
 
     func add(_ records: Int) { state.withLock { $0 += records } }
 
-    func acknowledge() { state.withLock { $0 -= 1 } }
+    func acknowledge(_ records: Int) { state.withLock { $0 -= records } }
 }
 
 /// A counter of failed sends. It prints the first errors and suppresses consecutive duplicates.

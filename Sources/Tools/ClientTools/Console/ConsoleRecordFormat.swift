@@ -3,6 +3,7 @@ internal import ClientRuntime
 internal import Configuration
 internal import InternalRecords
 internal import Model
+internal import Platform
 internal import Records
 internal import RegistryClient
 internal import SchemaFormats
@@ -169,21 +170,29 @@ struct ConsoleRecordFormat: Sendable {
             if index > 0 { bytes += keySeparator.utf8 }
             bytes += part.utf8
         }
-        var isFirst = parts.isEmpty
-        for (isKey, isPrinted) in [(true, printsKey), (false, printsValue)] where isPrinted {
-            if !isFirst { bytes += keySeparator.utf8 }
-            isFirst = false
-            if let decoder = isKey ? keyDecoder : valueDecoder {
-                bytes += try text(of: record, isKey: isKey, decoder).utf8
-            } else {
-                try append(
-                    isKey ? record.key : record.value, isKey ? keyDeserializer : valueDeserializer,
-                    to: &bytes)
-            }
+        if printsKey {
+            if !parts.isEmpty { bytes += keySeparator.utf8 }
+            try appendField(of: record, isKey: true, to: &bytes)
+        }
+        let hasEarlierField = printsKey || !parts.isEmpty
+        if printsValue {
+            if hasEarlierField { bytes += keySeparator.utf8 }
+            try appendField(of: record, isKey: false, to: &bytes)
         }
         // If no field is printed, omit the line separator too.
-        guard !isFirst else { return }
-        bytes += lineSeparator.utf8
+        if hasEarlierField || printsValue { bytes += lineSeparator.utf8 }
+    }
+
+    private func appendField(of record: ConsumerRecord, isKey: Bool, to bytes: inout [UInt8])
+        throws(FormatError)
+    {
+        if let decoder = isKey ? keyDecoder : valueDecoder {
+            bytes += try text(of: record, isKey: isKey, decoder).utf8
+        } else {
+            try append(
+                isKey ? record.key : record.value, isKey ? keyDeserializer : valueDeserializer,
+                to: &bytes)
+        }
     }
 
     /// Returns the JSON form of a key or value that has a schema ID.
@@ -243,7 +252,7 @@ struct ConsoleRecordFormat: Sendable {
             return
         }
         if deserializer == .text {
-            bytes += field.array
+            field.appendBytes(to: &bytes)
             return
         }
         guard let text = deserializer.text(of: field) else {

@@ -113,10 +113,10 @@ struct LineReader: Sendable {
     mutating func read(
         _ block: SharedBytes, into records: inout [ProducerRecord]
     ) throws(ToolFailure) {
-        let bytes = block.array
         if lineNumber == 0, decoder == nil {
-            let head = Array(
-                rest.prefix(MarkedEncoding.markSizeMax) + bytes.prefix(MarkedEncoding.markSizeMax))
+            let head =
+                rest.prefix(MarkedEncoding.markSizeMax)
+                + block[0..<min(block.count, MarkedEncoding.markSizeMax)].array as [UInt8]
             if MarkedEncoding(startOf: head) != nil, let marked = LineDecoder(startOf: head) {
                 decoder = marked
                 decoder?.append(rest)
@@ -124,10 +124,10 @@ struct LineReader: Sendable {
             }
         }
         if decoder != nil {
-            decoder?.append(bytes)
+            decoder?.append(block.array)
             try decodeLines(isAtEnd: false, into: &records)
         } else {
-            try split(block, bytes, into: &records)
+            try split(block, into: &records)
         }
         guard decoder?.unreadCount ?? rest.count <= Self.lineBytesMax else {
             throw .failed("line \(lineNumber + 1) is longer than \(Self.lineBytesMax) bytes")
@@ -135,21 +135,22 @@ struct LineReader: Sendable {
     }
 
     private mutating func split(
-        _ block: SharedBytes, _ bytes: [UInt8], into records: inout [ProducerRecord]
+        _ block: SharedBytes, into records: inout [ProducerRecord]
     ) throws(ToolFailure) {
         var start = 0
-        while let end = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) {
+        while let end = block.indexOfByte(UInt8(ascii: "\n"), from: start) {
             let line: SharedBytes
             if rest.isEmpty {
                 line = block[start..<end]
             } else {
-                line = SharedBytes(rest + bytes[start..<end])
+                block[start..<end].appendBytes(to: &rest)
+                line = SharedBytes(rest)
                 rest = []
             }
             if let record = try self.record(line) { records.append(record) }
             start = end + 1
         }
-        rest += bytes[start...]
+        block.suffix(from: start).appendBytes(to: &rest)
     }
 
     private mutating func decodeLines(
@@ -183,27 +184,34 @@ struct LineReader: Sendable {
             value = value[0..<value.count - 1]
         }
         if value.isEmpty, !format.acceptsEmptyLines { return nil }
-        var record = ProducerRecord(topic: topic, value: nil)
+        var recordHeaders: [RecordHeader] = []
         if format.parsesHeaders {
             let headers = try cut(&value, at: format.headersDelimiter, "headers delimiter", line)
             if let headers, nilIfNullMarker(headers) != nil {
-                record.headers = try self.headers(headers)
+                recordHeaders = try self.headers(headers)
             }
         }
+        var key: SharedBytes?
         if format.parsesKey {
-            let key = try cut(&value, at: format.keySeparator, "key separator", line)
-            record.key = try serialize(key, "key", with: format.keySerializer)
+            key = try cut(&value, at: format.keySeparator, "key separator", line)
+            try serialize(&key, "key", with: format.keySerializer)
         }
-        record.value = try serialize(value, "value", with: format.valueSerializer)
-        return record
+        var payload: SharedBytes? = value
+        try serialize(&payload, "value", with: format.valueSerializer)
+        return ProducerRecord(topic: topic, key: key, value: payload, headers: recordHeaders)
     }
 
-    private func serialize(_ text: SharedBytes?, _ part: String, with serializer: FieldSerializer)
-        throws(ToolFailure) -> SharedBytes?
+    /// Replaces the text of a key or a value with its serialized form.
+    private func serialize(
+        _ field: inout SharedBytes?, _ part: String, with serializer: FieldSerializer
+    )
+        throws(ToolFailure)
     {
-        guard let text = text.flatMap(nilIfNullMarker) else { return nil }
+        if format.nullMarker != nil { field = field.flatMap(nilIfNullMarker) }
+        if case .text = serializer { return }
+        guard let text = field else { return }
         do {
-            return try serializer.bytes(of: text, topic: topic.text)
+            field = try serializer.bytes(of: text, topic: topic.text)
         } catch {
             guard case .failed(let cause) = error else { throw error }
             throw .failed("The \(part) on line number \(lineNumber) cannot be serialized. \(cause)")
@@ -215,7 +223,7 @@ struct LineReader: Sendable {
     private func cut(
         _ text: inout SharedBytes, at separator: String, _ what: String, _ line: SharedBytes
     ) throws(ToolFailure) -> SharedBytes? {
-        guard let at = Self.position(of: Array(separator.utf8), in: text) else {
+        guard let at = Self.position(of: separator, in: text) else {
             if format.ignoresErrors { return nil }
             throw .failed(
                 "No \(what) found on line number \(lineNumber): "
@@ -228,10 +236,10 @@ struct LineReader: Sendable {
     private func headers(_ text: SharedBytes) throws(ToolFailure) -> [RecordHeader] {
         var pairs: [SharedBytes] = []
         var rest = text
-        let separator = Array(format.headersSeparator.utf8)
+        let separator = format.headersSeparator
         while let end = Self.position(of: separator, in: rest) {
             pairs.append(rest[0..<end])
-            rest = rest.suffix(from: end + separator.count)
+            rest = rest.suffix(from: end + separator.utf8.count)
         }
         pairs.append(rest)
         // Drop trailing empty parts, as Java's `String.split` does.
@@ -240,7 +248,7 @@ struct LineReader: Sendable {
     }
 
     private func header(_ pair: SharedBytes) throws(ToolFailure) -> RecordHeader {
-        let separator = Array(format.headerKeySeparator.utf8)
+        let separator = format.headerKeySeparator
         guard let end = Self.position(of: separator, in: pair) else {
             if format.ignoresErrors { return RecordHeader(key: pair, value: nil) }
             throw .failed(
@@ -252,7 +260,7 @@ struct LineReader: Sendable {
             throw .failed("The key of a header on line number \(lineNumber) must not be null")
         }
         return RecordHeader(
-            key: key, value: nilIfNullMarker(pair.suffix(from: end + separator.count)))
+            key: key, value: nilIfNullMarker(pair.suffix(from: end + separator.utf8.count)))
     }
 
     private func nilIfNullMarker(_ text: SharedBytes) -> SharedBytes? {
@@ -260,12 +268,13 @@ struct LineReader: Sendable {
         return text == SharedBytes(utf8: marker) ? nil : text
     }
 
-    private static func position(of part: [UInt8], in text: SharedBytes) -> Int? {
-        guard text.count >= part.count else { return nil }
-        for start in 0...(text.count - part.count) {
-            var index = 0
-            while index < part.count, text[start + index] == part[index] { index += 1 }
-            if index == part.count { return start }
+    private static func position(of separator: String, in text: SharedBytes) -> Int? {
+        let part = separator.utf8
+        guard let first = part.first else { return 0 }
+        var from = 0
+        while let start = text.indexOfByte(first, from: from), start + part.count <= text.count {
+            if part.enumerated().allSatisfy({ text[start + $0] == $1 }) { return start }
+            from = start + 1
         }
         return nil
     }

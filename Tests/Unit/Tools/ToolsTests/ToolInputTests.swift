@@ -47,6 +47,14 @@ struct ToolInputTests {
         #expect(found[0].value?.utf8 == "v\tw")
     }
 
+    @Test func `a separator of several bytes is found after partial matches`() throws {
+        let found = try records("a-b--->c->d\ne-\n->") {
+            ($0.parsesKey, $0.keySeparator, $0.ignoresErrors) = (true, "->", true)
+        }
+        #expect(found.map { $0.key?.utf8 } == ["a-b--", nil, ""])
+        #expect(found.map { $0.value?.utf8 } == ["c->d", "e-", ""])
+    }
+
     @Test func `a line without a key separator is rejected with its line number`() {
         do {
             _ = try records("a\tb\nnokey\n") { $0.parsesKey = true }

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Model
 internal import Platform
 internal import Synchronization
@@ -20,7 +19,7 @@ public final class ToolOutput: Sendable {
     public static func standard() -> ToolOutput {
         ToolOutput(
             isTerminal: StandardStreams.isOutputTerminal,
-            sink: { bytes throws(Errno) in try StandardStreams.write(SharedBytes(bytes)) },
+            sink: { bytes throws(Errno) in try StandardStreams.write(array: bytes) },
             errorSink: { HostProcess.writeError($0) })
     }
 
@@ -51,6 +50,10 @@ public final class ToolOutput: Sendable {
 
     /// Writes bytes to standard output unchanged, such as the data of a record.
     package func write(_ bytes: [UInt8]) {
+        guard bytes.count < Self.flushThreshold else {
+            flush()
+            return send(bytes)
+        }
         let isFull = pending.withLock { pending in
             pending += bytes
             return pending.count >= Self.flushThreshold
@@ -89,7 +92,10 @@ public final class ToolOutput: Sendable {
             defer { pending.removeAll(keepingCapacity: true) }
             return pending
         }
-        guard !bytes.isEmpty else { return }
+        if !bytes.isEmpty { send(bytes) }
+    }
+
+    private func send(_ bytes: [UInt8]) {
         do { try sink(bytes) } catch { HostProcess.exit(ExitCode.outputClosed) }
     }
 }
