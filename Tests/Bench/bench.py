@@ -29,6 +29,7 @@ import copy_bench  # noqa: E402
 import counts  # noqa: E402
 import group_bench  # noqa: E402
 import iceberg_bench  # noqa: E402
+import library_floors  # noqa: E402
 import lifecycle  # noqa: E402
 import openmessaging  # noqa: E402
 import ordered_queues  # noqa: E402
@@ -68,6 +69,7 @@ PARTS = {
     "failover": (lifecycle.failover, 5, 20),
     "curves": (curves, 30, 5),
     "scale": (scale, 60, 10),
+    "library-floors": (library_floors.measure, 1, 1),
     "batch-cost": (batch_cost.builds, 0, 90),
     "event-loops": (batch_cost.event_loops, 0, 80),
     "client": (client_bench.measure, 5, 20),

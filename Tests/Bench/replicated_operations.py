@@ -6,8 +6,6 @@ Each system has three nodes and its default durability, so only Martlet syncs. O
 import glob
 import json
 import os
-import pathlib
-import re
 import statistics
 import time
 from dataclasses import replace
@@ -72,8 +70,6 @@ class Operations:
         pattern = os.path.join(self.side.nodes[0].log_dirs[0], f"{TOPIC}-0", "*.log")
         sealed = {path: os.path.getsize(path) for path in sorted(glob.glob(pattern))[:-1]}
         assert sealed, "the log has no sealed segment"
-        if self.side.cluster.implementation == MARTLET:
-            self._wait_for_checkpoint(int(pathlib.Path(max(glob.glob(pattern))).stem))
 
         def compact():
             self.side.cluster.tool("configs", "--alter", "--topic", TOPIC, "--add-config", "cleanup.policy=compact")
@@ -105,19 +101,6 @@ class Operations:
         figures = self._measure_transfer(copy, load.volume)
         self.side.delete(TOPIC)
         return figures
-
-    def _wait_for_checkpoint(self, offset):
-        """Waits until the checkpointed recovery point, below which Martlet compacts, has passed `offset`."""
-        path = pathlib.Path(self.side.nodes[0].log_dirs[0], "recovery-point-offset-checkpoint")
-        deadline = time.monotonic() + LIMIT
-
-        def recovery_point():
-            entry = path.exists() and re.search(rf"^{TOPIC} 0 (\d+)", path.read_text(), re.MULTILINE)
-            return int(entry[1]) if entry else 0
-
-        while (reached := recovery_point()) <= offset:
-            assert time.monotonic() < deadline, f"the recovery point is {reached} after {LIMIT} s, not above {offset}"
-            time.sleep(0.1)
 
     def _write_to_first_node(self, load, *configs):
         """Creates the topic with all partitions only on node 1, and writes the records of `load` to the disk."""
