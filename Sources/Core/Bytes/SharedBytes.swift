@@ -139,9 +139,13 @@ public struct SharedBytes: Sendable {
 extension SharedBytes: Hashable {
     public static func == (a: SharedBytes, b: SharedBytes) -> Bool {
         guard a.count == b.count else { return false }
-        return unsafe a.withUnsafeBytes { x in
-            unsafe b.withUnsafeBytes { y in unsafe x.elementsEqual(y) }
+        guard a.count >= 8 else { return (0..<a.count).allSatisfy { a[$0] == b[$0] } }
+        func isEqualWord(at index: Int) -> Bool {
+            a.integer(at: index, as: UInt64.self) == b.integer(at: index, as: UInt64.self)
         }
+        // The last word can overlap the word before it.
+        return stride(from: 0, to: a.count - 8, by: 8).allSatisfy(isEqualWord)
+            && isEqualWord(at: a.count - 8)
     }
 
     public func hash(into hasher: inout Hasher) {

@@ -103,6 +103,17 @@ struct BytesTests {
         #expect(rest.suffix(from: 3).array == [0xff, 0xff])
     }
 
+    @Test(arguments: [1, 7, 8, 9, 16, 21]) func `slices differ if any one byte differs`(count: Int)
+    {
+        let bytes = (0..<count).map { UInt8($0) }
+        #expect(SharedBytes(bytes) == SharedBytes([9] + bytes).suffix(from: 1))
+        for index in bytes.indices {
+            var other = bytes
+            other[index] ^= 0x80
+            #expect(SharedBytes(bytes) != SharedBytes(other))
+        }
+    }
+
     /// Uses the test vectors of RFC 4648 §10, and invalid inputs.
     @Test func `base64 round-trips valid text and rejects invalid text`() {
         let texts = [
