@@ -78,7 +78,19 @@ public final class Schema: Sendable {
     }
 
     /// Returns the field with this name, or nil if there is none.
-    public func field(_ name: String) -> Field? { fieldIndexes[name].map { fields[$0] } }
+    public func field(_ name: String) -> Field? { index(ofField: name).map { fields[$0] } }
+
+    func index(ofField name: String) -> Int? {
+        // A search among a few fields is several times faster than hashing the name. Only the dictionary finds a name
+        // that is canonically equivalent but has another length.
+        if fields.count <= 16 {
+            let length = name.utf8.count
+            for index in fields.indices where fields[index].name.utf8.count == length {
+                if fields[index].name == name { return index }
+            }
+        }
+        return fieldIndexes[name]
+    }
 
     /// Returns the value of the parameter with this name, or nil if there is none.
     public func parameter(_ name: String) -> String? { parameters.first { $0.name == name }?.value }

@@ -149,7 +149,7 @@ public struct Struct: Hashable, Sendable {
     }
 
     /// Returns a field's value without applying the field's default, or nil if the schema has no such field.
-    public subscript(name: String) -> Value? { schema.field(name).map { values[$0.index] } }
+    public subscript(name: String) -> Value? { schema.index(ofField: name).map { values[$0] } }
 
     /// Returns the value of one of the schema's fields, or the field's default if the value is null.
     public func valueOrDefault(_ field: Field) -> Value {

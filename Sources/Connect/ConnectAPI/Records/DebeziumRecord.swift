@@ -35,7 +35,7 @@ package enum DebeziumRecord: Sendable {
     package init?(_ record: ConnectRecord) {
         let value = record.value.value
         func has(_ name: String) -> Bool { value[field: name] != nil }
-        let hasSource = value[field: "source"]?[field: "connector"] != nil
+        var hasSource: Bool { value[field: "source"]?[field: "connector"] != nil }
         if let schema = value.struct?.schema, Self.isEnvelope(schema) {
             self = .envelope
         } else if let kind = value.struct?.schema.name.flatMap(Self.init(schemaName:)) {

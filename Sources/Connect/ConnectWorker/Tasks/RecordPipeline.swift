@@ -58,10 +58,12 @@ final class RecordPipeline {
     private static let topicLengthMax = 1_000
     /// The limit on the encoded header values of a record. A transform can copy one large field into many headers.
     private static let headerBytesMax = 128 << 20
+    private static let reusedHeaderBytesMax = 4 << 10
 
     private struct ConverterStep {
         let name: String
-        let converter: any Converter
+        private let converter: any Converter
+        private let direct: (any SharedBytesConverter)?
         /// True if the converter is a `StringConverter` from the worker's settings.
         let isInheritedStringConverter: Bool
         let registersSchemas: Bool
@@ -79,10 +81,29 @@ final class RecordPipeline {
             self.name = name
             registersSchemas = settings["schema.registry.url"] != nil
             converter = try plugins.makeConverter(name, properties: settings, isKey: isKey)
+            direct = converter as? any SharedBytesConverter
             let plugin = try plugins.plugin(named: name, kinds: [.converter])
             isInheritedStringConverter =
                 all[setting.name] == nil
                 && plugin.descriptor.className == "org.apache.kafka.connect.storage.StringConverter"
+        }
+
+        func encode(_ data: SchemaAndValue, of record: ConnectRecord) throws(ConnectError)
+            -> SharedBytes?
+        {
+            if let direct { return try direct.encodeShared(data) }
+            return try converter.encode(data, topic: record.topic, headers: record.headers).map {
+                SharedBytes($0)
+            }
+        }
+
+        func decode(_ bytes: SharedBytes?, topic: String, headers: [RecordHeader])
+            throws(ConnectError) -> SchemaAndValue
+        {
+            if let direct { return try direct.decodeShared(bytes) }
+            return try converter.decode(bytes?.array, topic: topic) { name in
+                headers.last { $0.key == SharedBytes(utf8: name) }?.value?.array
+            }
         }
     }
 
@@ -90,6 +111,10 @@ final class RecordPipeline {
     private let value: ConverterStep
     private let header: (name: String, converter: any HeaderConverter)
     private(set) var steps: [Step] = []
+    /// The latest conversions of headers. All change events of a capture task have the same four headers, whose
+    /// conversion costs as much as that of a row.
+    private var encodedHeaders: (topic: String, from: [Header], to: [RecordHeader]) = ("", [], [])
+    private var decodedHeaders: (topic: String, from: [RecordHeader], to: [Header]) = ("", [], [])
 
     /// Returns the class name and the settings of a converter. A converter in the connector's settings takes precedence
     /// over the worker's converter.
@@ -184,55 +209,75 @@ final class RecordPipeline {
         var encoded = ProducerRecord(
             topic: Identifier(record.topic), partition: record.partition, value: nil)
         encoded.timestamp = record.timestamp.flatMap { $0 < 0 ? nil : Timestamp($0) }
-        var (stage, headerBytes) = (RecordFailure.Stage.headerConverter, 0)
+        var stage = RecordFailure.Stage.headerConverter
         do throws(ConnectError) {
-            for field in record.headers {
-                let bytes = try header.converter.encodeHeader(field, topic: record.topic)
-                headerBytes += bytes?.count ?? 0
-                guard headerBytes <= Self.headerBytesMax else {
-                    throw ConnectError(
-                        .data, "The record's headers exceed \(Self.headerBytesMax) bytes.")
-                }
-                encoded.headers.append(
-                    RecordHeader(
-                        key: SharedBytes(utf8: field.key), value: bytes.map { SharedBytes($0) }))
-            }
+            encoded.headers = try encodeHeaders(of: record)
             stage = .keyConverter
-            encoded.key = try key.converter.encode(
-                record.key, topic: record.topic, headers: record.headers
-            ).map {
-                SharedBytes($0)
-            }
+            encoded.key = try key.encode(record.key, of: record)
             stage = .valueConverter
-            encoded.value = try value.converter.encode(
-                record.value, topic: record.topic, headers: record.headers
-            ).map {
-                SharedBytes($0)
-            }
+            encoded.value = try value.encode(record.value, of: record)
         } catch {
             throw converterFailure(at: stage, error)
         }
         return encoded
     }
 
-    /// Decodes a record with the converters. Converters that use schemas abort soon after `isCancelled` starts to
-    /// return true. This method reports such an abort as an interruption and not as a bad record, so the record is
-    /// neither skipped nor written to the dead-letter topic.
+    private func encodeHeaders(of record: ConnectRecord) throws(ConnectError) -> [RecordHeader] {
+        // `==` would also accept texts that are canonically equivalent.
+        if record.headers.sharesStorage(with: encodedHeaders.from),
+            record.topic == encodedHeaders.topic
+        {
+            return encodedHeaders.to
+        }
+        var (encoded, size) = ([RecordHeader](), 0)
+        for field in record.headers {
+            let bytes = try header.converter.encodeHeader(field, topic: record.topic)
+            size += bytes?.count ?? 0
+            guard size <= Self.headerBytesMax else {
+                throw ConnectError(
+                    .data, "The record's headers exceed \(Self.headerBytesMax) bytes.")
+            }
+            encoded.append(
+                RecordHeader(
+                    key: SharedBytes(utf8: field.key), value: bytes.map { SharedBytes($0) }))
+        }
+        if size <= Self.reusedHeaderBytesMax {
+            encodedHeaders = (record.topic, record.headers, encoded)
+        }
+        return encoded
+    }
+
+    /// Runs `body`, which may call `decodeNext`. Converters that use schemas abort soon after `isCancelled` starts to
+    /// return true.
+    func decoding<Output, Failure: Error>(
+        isCancelled: @escaping @Sendable () -> Bool, _ body: () throws(Failure) -> Output
+    ) throws(Failure) -> Output {
+        // The raw headers keep their whole batch in memory.
+        defer { decodedHeaders = ("", [], []) }
+        return try SchemaCancellation.withCheck(isCancelled) { Result(catching: body) }.get()
+    }
+
+    /// Decodes a record with the converters. This method reports a cancellation as an interruption and not as a bad
+    /// record, so the record is neither skipped nor written to the dead-letter topic.
     ///
     /// - Parameter convertsHeaders: False to leave the header values as raw bytes.
+    func decodeNext(_ consumed: ConsumerRecord, convertsHeaders: Bool = true) throws(RecordFailure)
+        -> ConnectRecord
+    {
+        do { return try convert(consumed, withHeaders: convertsHeaders) } catch {
+            guard SchemaCancellation.isCancelled else { throw error }
+            throw RecordFailure(stage: error.stage, className: error.className, error: .interrupted)
+        }
+    }
+
+    /// Decodes a single record, as `decodeNext` does.
     func decode(
         _ consumed: ConsumerRecord, convertsHeaders: Bool = true,
         isCancelled: @escaping @Sendable () -> Bool
     ) throws(RecordFailure) -> ConnectRecord {
-        let result = SchemaCancellation.withCheck(isCancelled) {
-            Result { () throws(RecordFailure) in try convert(consumed, withHeaders: convertsHeaders)
-            }
+        try decoding(isCancelled: isCancelled) { () throws(RecordFailure) in
+            try decodeNext(consumed, convertsHeaders: convertsHeaders)
         }
-        if case .failure(let failure) = result, isCancelled() {
-            throw RecordFailure(
-                stage: failure.stage, className: failure.className, error: .interrupted)
-        }
-        return try result.get()
     }
 
     /// Decodes only the key of a record. If `isCancelled` starts to return true, the converter aborts, and this method
@@ -242,9 +287,7 @@ final class RecordPipeline {
     {
         let result = SchemaCancellation.withCheck(isCancelled) {
             Result { () throws(ConnectError) in
-                try key.converter.decode(record.key?.array, topic: record.topic.text) { name in
-                    record.headers.last { $0.key == SharedBytes(utf8: name) }?.value?.array
-                }
+                try key.decode(record.key, topic: record.topic.text, headers: record.headers)
             }
         }
         if case .failure = result, isCancelled() { throw .interrupted }
@@ -260,28 +303,39 @@ final class RecordPipeline {
             timestamp: consumed.timestamp.rawValue < 0 ? nil : consumed.timestamp.rawValue,
             offset: consumed.offset.rawValue)
         var stage = RecordFailure.Stage.keyConverter
-        let lookUp = { (name: String) in
-            consumed.headers.last { $0.key == SharedBytes(utf8: name) }?.value?.array
-        }
         do {
-            record.key = try key.converter.decode(consumed.key?.array, topic: topic, header: lookUp)
+            record.key = try key.decode(consumed.key, topic: topic, headers: consumed.headers)
             stage = .valueConverter
-            record.value = try value.converter.decode(
-                consumed.value?.array, topic: topic, header: lookUp)
+            record.value = try value.decode(consumed.value, topic: topic, headers: consumed.headers)
             stage = .headerConverter
-            for field in consumed.headers {
-                let name = String(decoding: field.key.array, as: UTF8.self)
-                let bytes = field.value?.array
-                let value =
-                    convertsHeaders
-                    ? try header.converter.decodeHeader(bytes, key: name, topic: topic)
-                    : SchemaAndValue(nil, bytes.map(Value.bytes) ?? .null)
-                record.headers.append(Header(name, value))
-            }
+            record.headers =
+                convertsHeaders
+                ? try decodeHeaders(consumed.headers, topic: topic)
+                : consumed.headers.map {
+                    Header(
+                        String(decoding: $0.key.array, as: UTF8.self),
+                        SchemaAndValue(nil, $0.value.map { .bytes($0.array) } ?? .null))
+                }
         } catch {
             throw converterFailure(at: stage, error)
         }
         return record
+    }
+
+    private func decodeHeaders(_ headers: [RecordHeader], topic: String) throws(ConnectError)
+        -> [Header]
+    {
+        if headers == decodedHeaders.from, topic == decodedHeaders.topic {
+            return decodedHeaders.to
+        }
+        let decoded = try headers.map { field throws(ConnectError) in
+            let name = String(decoding: field.key.array, as: UTF8.self)
+            return Header(
+                name, try header.converter.decodeHeader(field.value?.array, key: name, topic: topic)
+            )
+        }
+        decodedHeaders = (topic, headers, decoded)
+        return decoded
     }
 
     private func converterFailure(at stage: RecordFailure.Stage, _ error: ConnectError)

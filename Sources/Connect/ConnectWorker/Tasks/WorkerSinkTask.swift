@@ -337,17 +337,25 @@ final class WorkerSinkTask: OffsetStoringSinkTaskContext, WorkerTaskContext, Err
     private func convertRecords(_ records: [ConsumerRecord]) throws(ConnectError) -> [SinkRecord] {
         services.incrementCounter(.read, records.count)
         var converted: [SinkRecord] = []
+        converted.reserveCapacity(records.count)
         let isStopping: @Sendable () -> Bool = { [control] in control.interruption.isRequested }
-        for consumed in records {
-            let record = try errors.process(.sink(consumed)) { () throws(RecordFailure) in
-                try pipeline.transform(pipeline.decode(consumed, isCancelled: isStopping))
+        var latest: (partition: TopicPartition, topicID: TopicID)?
+        try pipeline.decoding(isCancelled: isStopping) { () throws(ConnectError) in
+            for consumed in records {
+                let record = try errors.process(.sink(consumed)) { () throws(RecordFailure) in
+                    try pipeline.transform(pipeline.decodeNext(consumed))
+                }
+                guard let record else { continue }
+                if latest?.partition != consumed.partition {
+                    latest = (consumed.partition, topicIDs[consumed.partition] ?? .zero)
+                }
+                var result = SinkRecord(
+                    record, origin: SinkPartition(consumed.partition),
+                    offset: consumed.offset.rawValue)
+                result.fingerprint = consumed.fingerprint
+                result.topicID = latest?.topicID ?? .zero
+                converted.append(result)
             }
-            guard let record else { continue }
-            var result = SinkRecord(
-                record, origin: SinkPartition(consumed.partition), offset: consumed.offset.rawValue)
-            result.fingerprint = consumed.fingerprint
-            result.topicID = topicIDs[consumed.partition] ?? .zero
-            converted.append(result)
         }
         return converted
     }
