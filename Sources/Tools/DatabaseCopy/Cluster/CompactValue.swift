@@ -1,20 +1,27 @@
 internal import Bytes
 internal import ConnectAPI
+internal import ConnectWorker
 
 /// The binary form of a value whose schema the reader knows.
 ///
 /// An optional value starts with a byte that is 0 for null. Integers, times and lengths are zigzag varints, a
 /// floating-point number has its bits, a decimal has its scale and its unscaled bytes, and a struct has its fields.
-enum CompactValue {
+struct CompactValue {
     static let malformed = ConnectError(.data, "The record was not written by this copy.")
+    private static let sourceBytesMax = 4 << 10
 
-    static func write(_ given: Value, as schema: Schema, to writer: inout ByteWriter)
+    /// The latest field `source` of a change event, and its bytes. The rows of a snapshot share this field, which has
+    /// more values than most rows.
+    private var latestSource: (schema: Schema, value: Struct, bytes: SharedBytes)?
+
+    mutating func write(_ value: Value, as schema: Schema, to writer: inout ByteWriter)
         throws(ConnectError)
     {
-        let value = given.isNull && !schema.isOptional ? schema.defaultValue : given
         if schema.isOptional {
             writer.bool(!value.isNull)
             if value.isNull { return }
+        } else if value.isNull, !schema.defaultValue.isNull {
+            return try write(schema.defaultValue, as: schema, to: &writer)
         }
         guard value.kind == schema.kind, (value.logicalType == nil) == (schema.logicalType == nil)
         else {
@@ -51,18 +58,39 @@ enum CompactValue {
             guard contents.values.count == schema.fields.count else {
                 throw ConnectError(.data, "A struct does not have the fields of \(schema).")
             }
-            for field in schema.fields {
-                try write(contents.values[field.index], as: field.schema, to: &writer)
+            for index in contents.values.indices {
+                if case .struct(let source) = contents.values[index],
+                    schema.fields[index].name == "source"
+                {
+                    try write(source: source, as: schema.fields[index].schema, to: &writer)
+                } else {
+                    try write(contents.values[index], as: schema.fields[index].schema, to: &writer)
+                }
             }
         }
     }
 
-    private static func write(_ bytes: [UInt8], to writer: inout ByteWriter) {
+    private mutating func write(source: Struct, as schema: Schema, to writer: inout ByteWriter)
+        throws(ConnectError)
+    {
+        if let latestSource, latestSource.schema === schema,
+            latestSource.value.values.sharesStorage(with: source.values)
+        {
+            return writer.bytes(latestSource.bytes)
+        }
+        var own = ByteWriter()
+        try write(.struct(source), as: schema, to: &own)
+        let bytes = own.finish()
+        writer.bytes(bytes)
+        latestSource = bytes.count <= Self.sourceBytesMax ? (schema, source, bytes) : nil
+    }
+
+    private func write(_ bytes: [UInt8], to writer: inout ByteWriter) {
         writer.varlong(Int64(bytes.count))
         writer.bytes(bytes)
     }
 
-    static func read(_ schema: Schema, from reader: inout ByteReader) throws -> Value {
+    mutating func read(_ schema: Schema, from reader: inout ByteReader) throws -> Value {
         if schema.isOptional, try !reader.bool() { return .null }
         switch schema.logicalType {
         case .date: return .date(try integer(&reader))
@@ -71,14 +99,14 @@ enum CompactValue {
         case .decimal:
             let scale: Int32 = try integer(&reader)
             guard let number = BigDecimal(unscaledBytes: try bytes(&reader), scale: scale) else {
-                throw malformed
+                throw Self.malformed
             }
             return .decimal(number)
         case nil: return try readPhysical(schema, from: &reader)
         }
     }
 
-    private static func readPhysical(_ schema: Schema, from reader: inout ByteReader) throws
+    private mutating func readPhysical(_ schema: Schema, from reader: inout ByteReader) throws
         -> Value
     {
         switch schema.kind {
@@ -105,36 +133,61 @@ enum CompactValue {
                 })
         case .struct:
             .struct(
-                Struct(schema, values: try schema.fields.map { try read($0.schema, from: &reader) })
-            )
+                Struct(
+                    schema,
+                    values: try schema.fields.map {
+                        $0.schema.kind == .struct && $0.name == "source"
+                            ? try readSource($0.schema, from: &reader)
+                            : try read($0.schema, from: &reader)
+                    }))
         }
     }
 
-    private static func part(_ schema: Schema?) throws(ConnectError) -> Schema {
-        guard let schema else { throw malformed }
+    private mutating func readSource(_ schema: Schema, from reader: inout ByteReader) throws
+        -> Value
+    {
+        var start = reader
+        // No encoding of a schema's values is a prefix of another.
+        if let (known, value, bytes) = latestSource, known === schema,
+            bytes.count <= reader.remaining
+        {
+            if try reader.bytes(bytes.count) == bytes { return .struct(value) }
+            reader = start
+        }
+        let value = try read(schema, from: &reader)
+        let count = reader.position - start.position
+        if let source = value.struct, count <= Self.sourceBytesMax {
+            latestSource = (schema, source, try start.bytes(count).detached())
+        }
+        return value
+    }
+
+    private func part(_ schema: Schema?) throws(ConnectError) -> Schema {
+        guard let schema else { throw Self.malformed }
         return schema
     }
 
-    private static func integer<Number: FixedWidthInteger>(_ reader: inout ByteReader) throws
+    private func integer<Number: FixedWidthInteger>(_ reader: inout ByteReader) throws
         -> Number
     {
-        guard let number = Number(exactly: try reader.varlong()) else { throw malformed }
+        guard let number = Number(exactly: try reader.varlong()) else { throw Self.malformed }
         return number
     }
 
     /// Reads a number of bytes or of elements. Each element of a captured column has at least one byte.
-    private static func length(_ reader: inout ByteReader) throws -> Int {
+    private func length(_ reader: inout ByteReader) throws -> Int {
         let count: Int = try integer(&reader)
-        guard (0...reader.remaining).contains(count) else { throw malformed }
+        guard (0...reader.remaining).contains(count) else { throw Self.malformed }
         return count
     }
 
-    private static func text(_ reader: inout ByteReader) throws -> String {
+    private func text(_ reader: inout ByteReader) throws -> String {
         let count = try length(&reader)
-        return try reader.string(count)
+        // The writer has stored a `String`, so the bytes are valid. This method is much faster than `string`.
+        return try reader.repairedString(count)
     }
 
-    private static func bytes(_ reader: inout ByteReader) throws -> [UInt8] {
+    private func bytes(_ reader: inout ByteReader) throws -> [UInt8] {
         let count = try length(&reader)
         return try reader.bytes(count).array
     }

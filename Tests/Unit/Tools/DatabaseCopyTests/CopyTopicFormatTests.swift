@@ -1,4 +1,5 @@
 import ConnectAPI
+import ConnectWorker
 import ConnectorKit
 import IcebergFormat
 import IcebergRecords
@@ -69,6 +70,26 @@ struct CopyTopicFormatTests {
             #expect(throws: ConnectError.self) {
                 try reader.decode(Array(bytes[..<length]), topic: "t")
             }
+        }
+        try files.removeTree(directory)
+    }
+
+    @Test func `each event keeps its own source, whether or not the previous event has the same`()
+        throws
+    {
+        let files = LinuxFileSystem()
+        let directory = try files.createTemporaryDirectory(prefix: "/tmp/martlet-schemas-")
+        let source = Schema.struct(["table": .string, "lsn": .optionalInt64])
+        let envelope = Schema.struct(["source": source, "op": .string]).optional()
+        let sources = [("long name", Value.null), ("long name", .int64(1)), ("t", .null)].map {
+            Value.struct(Struct(source, values: [.string($0), $1]))
+        }
+        let (writer, reader) = (
+            CompactConverter(schemasIn: directory), CompactConverter(schemasIn: directory)
+        )
+        for index in [0, 0, 1, 1, 0, 2, 2, 1] {
+            let event = SchemaAndValue(Struct(envelope, values: [sources[index], .string("r")]))
+            #expect(try reader.decode(writer.encode(event, topic: "t"), topic: "t") == event)
         }
         try files.removeTree(directory)
     }
