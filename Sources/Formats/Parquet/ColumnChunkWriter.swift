@@ -33,14 +33,20 @@ struct ColumnChunkWriter {
     private var uncompressedSize = 0
     private(set) var entryCount = 0
 
-    // The current page keeps both plain values and dictionary indexes, so that it can fall back to plain encoding.
+    // The levels and the values of the open page. The statistics and the dictionary get the values when the page ends.
     private var repetitionLevels: [UInt8] = []
     private var definitionLevels: [UInt8] = []
     private var plainValues: [UInt8] = []
-    private var dictionaryIndexes: [UInt32] = []
 
     /// Whether the chunk has a decimal with more digits than `ParquetDecimalType.portablePrecision`.
-    private(set) var hasWideDecimal = false
+    var hasWideDecimal: Bool {
+        guard case .decimal(let decimal) = column.type, decimal.prefersPortablePrecision,
+            let (min, max) = statistics.extremesWithSignedZeros
+        else { return false }
+        return [min, max].contains {
+            !UnscaledDecimal($0[...]).fits(precision: ParquetDecimalType.portablePrecision)
+        }
+    }
 
     init(_ column: ColumnDescriptor, codec: ParquetCodec) {
         self.column = column
@@ -52,7 +58,7 @@ struct ColumnChunkWriter {
     /// The allocated memory in bytes, without the size of this struct.
     var memorySize: Int {
         pagesSize + repetitionLevels.capacity + definitionLevels.capacity + plainValues.capacity
-            + 4 * dictionaryIndexes.capacity + dictionary.memorySize + statistics.memorySize
+            + dictionary.memorySize + statistics.memorySize
     }
 
     /// Appends one value or null to the column. `value` is ignored if `entry` represents a null.
@@ -69,23 +75,10 @@ struct ColumnChunkWriter {
             statistics.nullCount += 1
             return
         }
-        statistics.updateBounds(value)
-        if case .decimal(let decimal) = column.type, decimal.prefersPortablePrecision,
-            !UnscaledDecimal(value).fits(precision: ParquetDecimalType.portablePrecision)
-        {
-            hasWideDecimal = true
-        }
-        let start = plainValues.count
         if column.type.physicalType == .byteArray {
             plainValues.appendLittleEndian(UInt64(value.count), count: 4)
         }
         plainValues += value
-        guard isDictionaryActive else { return }
-        if let index = dictionary.index(of: plainValues[start...]) {
-            dictionaryIndexes.append(index)
-        } else {
-            stopUsingDictionary()
-        }
     }
 
     /// Appends the encoded column chunk, which must not be empty, to `output`. The writer cannot be used afterwards.
@@ -123,16 +116,18 @@ struct ColumnChunkWriter {
     }
 
     private mutating func stopUsingDictionary() {
-        (isDictionaryActive, dictionaryIndexes) = (false, [])
+        isDictionaryActive = false
         if !hasDictionaryPages { dictionary = ColumnDictionary() }
     }
 
     /// Encodes and compresses the open page as a data page of version 1.
     private mutating func endPage() throws(ParquetError) {
+        let values = PlainValues(plainValues, of: column.type)
+        statistics.updateBounds(with: values)
         var body = ByteWriter()
         Self.writeLevels(repetitionLevels, maximum: column.position.repetitionLevel, to: &body)
         Self.writeLevels(definitionLevels, maximum: column.position.definitionLevel, to: &body)
-        let encoding = writeValues(to: &body)
+        let encoding = write(values, to: &body)
         let header = ThriftValue.fields([
             1: .i32(definitionLevels.count), 2: .i32(encoding.rawValue),
             3: .i32(Encoding.runLength.rawValue), 4: .i32(Encoding.runLength.rawValue),
@@ -141,7 +136,7 @@ struct ColumnChunkWriter {
         pages.append(page)
         pagesSize += page.count
         // The buffers are freed, because one large row could have made them large.
-        (repetitionLevels, definitionLevels, plainValues, dictionaryIndexes) = ([], [], [], [])
+        (repetitionLevels, definitionLevels, plainValues) = ([], [], [])
     }
 
     private static func writeLevels(_ levels: [UInt8], maximum: UInt8, to body: inout ByteWriter) {
@@ -153,8 +148,8 @@ struct ColumnChunkWriter {
         body.bytes(encoded)
     }
 
-    private mutating func writeValues(to body: inout ByteWriter) -> Encoding {
-        if isDictionaryActive {
+    private mutating func write(_ values: PlainValues, to body: inout ByteWriter) -> Encoding {
+        if isDictionaryActive, let dictionaryIndexes = dictionary.indexes(of: values) {
             let bitWidth = max(HybridEncoding.bitWidth(for: max(dictionary.count - 1, 0)), 1)
             let indexes = HybridEncoding.encode(dictionaryIndexes, bitWidth: bitWidth)
             if hasDictionaryPages || indexes.count + dictionary.page.count < plainValues.count {
@@ -163,9 +158,9 @@ struct ColumnChunkWriter {
                 body.bytes(indexes)
                 return .dictionary
             }
-            // Some readers fail if a dictionary-encoded page follows a plain page.
-            stopUsingDictionary()
         }
+        // Some readers fail if a dictionary-encoded page follows a plain page.
+        stopUsingDictionary()
         if column.type == .boolean {
             HybridEncoding.packBits(plainValues[...], bitWidth: 1, to: &body)
         } else {

@@ -22,6 +22,21 @@ struct ColumnDictionary {
 
     var memorySize: Int { page.capacity + 4 * (valueEnds.capacity + slots.capacity) }
 
+    /// Returns the index of each value of a page, or nil if the dictionary has no room for one of the values.
+    mutating func indexes(of values: PlainValues) -> [UInt32]? {
+        var indexes: [UInt32] = []
+        var previous: ArraySlice<UInt8>?
+        for range in values {
+            let value = values.bytes[range.lowerBound - values.prefixSize..<range.upperBound]
+            guard let index = value == previous ? indexes.last : index(of: value) else {
+                return nil
+            }
+            indexes.append(index)
+            previous = value
+        }
+        return indexes
+    }
+
     /// Returns the index of a plain-encoded value, and adds the value if it is new. Returns nil if the dictionary is
     /// full, or if the value has too many hash collisions.
     mutating func index(of value: ArraySlice<UInt8>) -> UInt32? {

@@ -43,6 +43,39 @@ struct ColumnStatistics {
         ])
     }
 
+    /// Updates the column's minimum and maximum with the values of a page.
+    mutating func updateBounds(with values: PlainValues) {
+        let bytes = values.bytes
+        let found: (min: Range<Int>, max: Range<Int>)?
+        if type.physicalType == .int32 || type.physicalType == .int64 {
+            let span = bytes.span
+            found = Self.extremes(of: values) {
+                span.signedInteger(in: $0) < span.signedInteger(in: $1)
+            }
+        } else if type == .float || type == .double {
+            for range in values { updateBounds(bytes[range]) }
+            return
+        } else {
+            found = Self.extremes(of: values) { isLess(bytes[$0], than: bytes[$1]) }
+        }
+        guard let found else { return }
+        updateBounds(bytes[found.min])
+        updateBounds(bytes[found.max])
+    }
+
+    @inline(__always)
+    private static func extremes(of values: PlainValues, isLess: (Range<Int>, Range<Int>) -> Bool)
+        -> (min: Range<Int>, max: Range<Int>)?
+    {
+        var values = values
+        guard let first = values.next() else { return nil }
+        var (min, max) = (first, first)
+        while let range = values.next() {
+            if isLess(max, range) { max = range } else if isLess(range, min) { min = range }
+        }
+        return (min, max)
+    }
+
     /// Updates the column's minimum and maximum with one value, which is encoded as in `ParquetRow.values`.
     mutating func updateBounds(_ whole: ArraySlice<UInt8>) {
         let value = whole.prefix(Self.boundBytesMax + 1)
@@ -94,6 +127,6 @@ struct ColumnStatistics {
 
     /// Decodes a little-endian two's complement integer of 4 or 8 bytes.
     static func decodeSignedInteger(_ bytes: ArraySlice<UInt8>) -> Int64 {
-        bytes.reversed().reduce(bytes[bytes.endIndex - 1] >= 0x80 ? -1 : 0) { $0 << 8 | Int64($1) }
+        bytes.span.signedInteger(in: 0..<bytes.count)
     }
 }

@@ -34,7 +34,23 @@ package struct ParquetRow: Sendable {
     /// Creates a row from the values of the schema's top-level fields. Throws if a value does not match its field.
     package init(_ fields: [ParquetValue], schema: ParquetSchema) throws(ParquetError) {
         entries.reserveCapacity(schema.columns.count)
+        values.reserveCapacity(min(Self.estimatedSize(of: fields), Self.bytesMax))
         try add(.group(fields), as: schema.root, repetitionLevel: 0)
+    }
+
+    /// Returns a capacity for `values` that suffices unless a decimal has a fixed size.
+    private static func estimatedSize(of fields: [ParquetValue]) -> Int {
+        var size = 0
+        for field in fields {
+            switch field {
+            case .null: break
+            case .boolean, .int32, .int64, .float, .double: size += 8
+            case .bytes(let bytes): size += max(bytes.count, 8)
+            case .string(let text): size += text.utf8.count
+            case .group(let values), .list(let values): size += estimatedSize(of: values)
+            }
+        }
+        return size
     }
 
     private mutating func add(_ value: ParquetValue, as node: SchemaNode, repetitionLevel: UInt8)
@@ -135,7 +151,12 @@ package struct ParquetRow: Sendable {
 
 extension [UInt8] {
     /// Appends the lowest `count` bytes of `value`, starting with the lowest byte.
+    @inline(__always)
     mutating func appendLittleEndian(_ value: UInt64, count: Int) {
-        for index in 0..<count { append(UInt8(truncatingIfNeeded: value >> (8 * index))) }
+        append(addingCapacity: count) { output in
+            for index in 0..<count {
+                output.append(UInt8(truncatingIfNeeded: value >> (8 * index)))
+            }
+        }
     }
 }

@@ -12,6 +12,9 @@ package struct ParquetSchema: Sendable {
     /// The columns, in depth-first order.
     let columns: [ColumnDescriptor]
 
+    /// The number of top-level fields.
+    package var fieldCount: Int { root.children.count }
+
     /// Creates a schema with the name of its root message and its top-level fields. Throws if the schema exceeds a
     /// limit, or if Parquet cannot represent a field.
     package init(name: String, fields: [ParquetField]) throws(ParquetError) {

@@ -5,109 +5,114 @@ internal import IcebergFormat
 internal import Model
 
 /// The rewrite of some groups of data files, without their deleted rows (Java's `RewriteDataFiles`).
-struct Compaction {
+///
+/// A compaction can pause, so that a large rewrite does not delay the table's commits. Its own commit then deletes from
+/// the new files the rows that those commits have deleted from the inputs.
+final class Compaction {
+    /// The number of steps between two readings of the clock.
+    private static let stepsPerCheck = 256
+
     private let files: TableFiles
-    private let groups: [CompactionGroup]
-    private let inputs: [UUID: FileWithDeletes]
+    private let projection: DataFileProjection
+    private let layout: DataFileLayout
+    private let inputs: [String: FileWithDeletes]
+    private var waiting: ArraySlice<[FileWithDeletes]>
+    private var running: GroupRewrite?
+    private var finished: [GroupRewrite] = []
+    private var hasPaused = false
+
     /// The files that `rewrite` has completed, including a file that has failed the verification.
-    private(set) var outputs: [DataFile] = []
+    var outputs: [DataFile] { finished.compactMap(\.file) + [running?.file].compactMap { $0 } }
 
     /// Finds the files of `groups` in the manifests from which the groups were planned.
-    init(groups: [CompactionGroup], manifests: [ManifestFile], files: TableFiles) throws {
-        (self.files, self.groups) = (files, groups)
-        guard let inputs = try Self.inputs(of: groups, in: manifests, files: files) else {
+    init(
+        groups: [CompactionGroup], manifests: [ManifestFile], files: TableFiles, keyFieldIDs: [Int]
+    ) throws {
+        let (table, wanted) = (files.metadata, Set(groups.flatMap(\.fileIDs)))
+        func id(_ path: String) -> UUID? { files.locations.sinkFileID(of: path) }
+        let found = try Self.dataFiles(in: manifests, of: files) {
+            id($0).map(wanted.contains) ?? false
+        }
+        let byID = Dictionary(grouping: (found ?? [:]).values) { id($0.data.file.path) }
+        guard let found, found.count == wanted.count, byID.count == wanted.count else {
             throw IcebergError("The manifests list a data file more than once.")
         }
-        self.inputs = inputs
-    }
-
-    /// Writes one file for each group that has live rows, reads the file back, and compares the rows.
-    mutating func rewrite(keyFieldIDs: [Int]) throws {
-        let table = files.metadata
+        (self.files, inputs) = (files, found)
+        waiting = groups.map { group in group.fileIDs.flatMap { byID[$0] ?? [] } }[...]
         let schema =
             table.formatVersion >= 3 ? table.currentSchema.withRowLineage : table.currentSchema
         // Both initializers reject a column of an unsupported type, which a rewrite would lose.
-        let projection = try DataFileProjection(schema: schema, properties: table.properties)
-        let layout = try DataFileLayout(
+        projection = try DataFileProjection(schema: schema, properties: table.properties)
+        layout = try DataFileLayout(
             schema: schema, properties: files.writeProperties, keyFieldIDs: keyFieldIDs)
-        for group in groups {
-            // The original order of the rows keeps the bounds of the row groups narrow.
-            let sources = group.fileIDs.compactMap { inputs[$0] }
-                .sorted { $0.data.sequenceNumber < $1.data.sequenceNumber }
-            guard let (file, written) = try copy(sources, projection: projection, layout: layout)
-            else { continue }
-            outputs.append(file)
-            var (reader, read) = (try files.reader(of: file, projection: projection), RowChecksum())
-            while let row = try reader.next()?.row { read.add(row) }
-            guard read == written else {
-                throw IcebergError(
-                    "The file \(file.path) does not have the rows that were written.")
+    }
+
+    /// Writes one file for each group that has live rows. Returns false if the compaction has paused at the deadline.
+    func rewrite(until deadline: Timestamp?) throws -> Bool {
+        while true {
+            if running == nil {
+                guard let sources = waiting.popFirst() else { return true }
+                running = try GroupRewrite(
+                    of: sources, in: files, projection: projection, layout: layout)
+            }
+            if let running, try !(0..<Self.stepsPerCheck).allSatisfy({ _ in try running.step() }) {
+                finished.append(running)
+                self.running = nil
+            }
+            try files.environment.interruption.check()
+            if let deadline, running != nil || !waiting.isEmpty, files.environment.now() >= deadline
+            {
+                hasPaused = true
+                return false
             }
         }
     }
 
-    /// Returns the changes to the head of a branch in a possibly newer version of the table. Returns nil unless each
-    /// input is still live with the same delete files, and the outputs still have the table's columns.
+    /// Returns the changes to the head of a branch in a possibly newer version of the table, or nil if the outputs no
+    /// longer fit that version. Without a pause, each input must still be live with the same delete files.
     func changes(toBranch branch: String, of current: TableFiles) throws -> FileChanges? {
         let (before, now) = (files.metadata, current.metadata)
         guard now.uuid == before.uuid, now.formatVersion == before.formatVersion,
-            now.currentSchema == before.currentSchema, let head = now.head(of: branch)
+            now.currentSchema == before.currentSchema, let head = now.head(of: branch),
+            let live = head.id == before.head(of: branch)?.id
+                ? inputs
+                : try Self.dataFiles(
+                    in: current.manifests(of: head), of: current, where: inputs.keys.contains),
+            !live.isEmpty
         else { return nil }
-        let live =
-            head.id == before.head(of: branch)?.id
-            ? inputs : try Self.inputs(of: groups, in: current.manifests(of: head), files: current)
-        var changes = FileChanges(added: outputs)
+        var changes = FileChanges()
         changes.isRewrite = true
-        for id in groups.flatMap(\.fileIDs) {
-            guard let input = live?[id], inputs[id]?.hasSameFiles(as: input) == true else {
-                return nil
+        var deletes: [(dataFile: DataFile, positions: RowPositions)] = []
+        for rewrite in finished {
+            var deleted = RowPositions()
+            for input in rewrite.inputs {
+                let file = live[input.source.data.file.path]
+                if let file { changes.removed += [file.data] + file.exclusiveDeletes }
+                if file?.hasSameFiles(as: input.source) == true { continue }
+                guard hasPaused, now.formatVersion >= 2 else { return nil }
+                let positions = try file.map {
+                    try current.positions(deletedFrom: $0.data.file, by: $0.effectiveDeletes)
+                }
+                guard try input.carryOver(positions, to: &deleted) else { return nil }
             }
-            changes.removed += [input.data] + input.exclusiveDeletes
+            guard let file = rewrite.file, deleted.count < file.recordCount else { continue }
+            changes.added.append(file)
+            if !deleted.isEmpty { deletes.append((file, deleted)) }
         }
+        changes.added += try current.writeDeletes(deletes)
         return changes
     }
 
-    /// Returns nil unless the manifests have each file exactly once, and have no equality deletes.
-    private static func inputs(
-        of groups: [CompactionGroup], in manifests: [ManifestFile], files: TableFiles
-    ) throws -> [UUID: FileWithDeletes]? {
-        let wanted = Set(groups.flatMap(\.fileIDs))
-        var (ids, dataFiles) = ([UUID](), [LiveFile]())
-        try files.forEachDataFile(in: manifests) { data in
-            guard let id = files.locations.sinkFileID(of: data.file.path), wanted.contains(id)
-            else { return }
-            ids.append(id)
-            dataFiles.append(data)
+    /// Returns some data files by their paths. Returns nil if the manifests repeat one, or have equality deletes.
+    private static func dataFiles(
+        in manifests: [ManifestFile], of files: TableFiles, where isWanted: (String) -> Bool
+    ) throws -> [String: FileWithDeletes]? {
+        var dataFiles: [LiveFile] = []
+        try files.forEachDataFile(in: manifests) {
+            if isWanted($0.file.path) { dataFiles.append($0) }
         }
-        guard ids.count == wanted.count, Set(ids) == wanted else { return nil }
         let index = try files.deleteIndex(for: dataFiles, in: manifests)
-        return index.hasEqualityDeletes
-            ? nil : Dictionary(uniqueKeysWithValues: zip(ids, index.files))
-    }
-
-    /// Copies the live rows of `sources` to a new file. Returns nil if there is no live row.
-    private func copy(
-        _ sources: [FileWithDeletes], projection: DataFileProjection, layout: DataFileLayout
-    ) throws -> (DataFile, RowChecksum)? {
-        guard let first = sources.first?.data.file, let spec = files.metadata.spec(id: first.specID)
-        else { preconditionFailure("A group has files, and their manifests have known specs.") }
-        var output = try DataFileOutput(
-            in: files, layout: layout,
-            partitioner: Partitioner(spec: spec, schema: files.metadata.schema(for: spec)),
-            partition: first.partition)
-        var checksum = RowChecksum()
-        for source in sources {
-            let data = source.data
-            let deleted = try files.positions(deletedFrom: data.file, by: source.effectiveDeletes)
-            var reader = try files.reader(
-                of: data.file, projection: projection, sequenceNumber: data.sequenceNumber)
-            while let (position, row) = try reader.next() {
-                guard !deleted.contains(position) else { continue }
-                try files.environment.interruption.check()
-                checksum.add(row)
-                try output.append(row)
-            }
-        }
-        return checksum.count == 0 ? nil : (try output.finish(), checksum)
+        let found = Dictionary(index.files.map { ($0.data.file.path, $0) }) { first, _ in first }
+        return index.hasEqualityDeletes || found.count < dataFiles.count ? nil : found
     }
 }

@@ -20,7 +20,10 @@ final class TableMaintenance {
 
     private let session: CatalogSession
     private let branch: String
+    private let compactionTimeMax: Duration?
     private var budget = CompactionBudget()
+    /// The compaction that the next run continues.
+    private var paused: Compaction?
     private var expiredAt: Timestamp
     private var cleanup: FileCleanup?
     private var sweep: OrphanSweep?
@@ -29,8 +32,11 @@ final class TableMaintenance {
 
     private var environment: TableEnvironment { session.environment }
 
-    init(session: CatalogSession, branch: String) {
-        (self.session, self.branch) = (session, branch)
+    var hasPausedCompaction: Bool { paused != nil }
+
+    /// - Parameter compactionTimeMax: The time after which a compaction pauses until the next run.
+    init(session: CatalogSession, branch: String, compactionTimeMax: Duration? = nil) {
+        (self.session, self.branch, self.compactionTimeMax) = (session, branch, compactionTimeMax)
         expiredAt = session.environment.now()
         sweeps = OrphanSweep.Schedule(start: expiredAt)
     }
@@ -46,7 +52,10 @@ final class TableMaintenance {
     /// - Returns: The failures of the steps that have not been repeated since, for warnings.
     func run(on table: inout LoadedTable, keyFieldIDs: [Int] = []) -> [ConnectError] {
         for step in Step.allCases where !environment.interruption.isRequested {
-            guard session.owns(table) else { return [] }
+            guard session.owns(table) else {
+                paused = nil
+                return []
+            }
             if let time = failed[step]?.time, environment.now() - time < Self.failureBackoff {
                 continue
             }
@@ -72,18 +81,23 @@ final class TableMaintenance {
     }
 
     private func compact(_ table: inout LoadedTable, keyFieldIDs: [Int]) throws {
+        let resumed = paused.take()
         guard let head = table.metadata.head(of: branch) else { return }
-        budget.observe(head: head, of: table.metadata, now: environment.now())
-        guard budget.isPlanDue(now: environment.now()) else { return }
-        let files = TableFiles(table, environment: environment)
-        let manifests = try files.manifests(of: head)
-        let groups = try plan(manifests, files: files)
-        guard !groups.isEmpty else { return }
+        let start = environment.now()
+        budget.observe(head: head, of: table.metadata, now: start)
+        guard
+            let compaction = try resumed
+                ?? beginCompactionIfDue(at: head, of: table, keyFieldIDs: keyFieldIDs)
+        else { return }
         var isCommitted = false
-        defer { if !isCommitted { budget.discardPlan() } }
-        var compaction = try Compaction(groups: groups, manifests: manifests, files: files)
+        defer { if !isCommitted, paused == nil { budget.discardPlan() } }
+        let mayPause = (session.pausedCompaction ?? compaction) === compaction
+        let deadline = mayPause ? compactionTimeMax.map { start + $0 } : nil
         do throws(ConnectError) {
-            try ConnectError.catching { try compaction.rewrite(keyFieldIDs: keyFieldIDs) }
+            guard try ConnectError.catching({ try compaction.rewrite(until: deadline) }) else {
+                (paused, session.pausedCompaction) = (compaction, compaction)
+                return
+            }
         } catch {
             var failure = error
             // No commit has named these files. A failure that repeats would otherwise leak files each time.
@@ -95,6 +109,23 @@ final class TableMaintenance {
             throw failure
         }
         isCommitted = try commit(compaction, to: &table)
+    }
+
+    private func beginCompactionIfDue(at head: Snapshot, of table: LoadedTable, keyFieldIDs: [Int])
+        throws -> Compaction?
+    {
+        guard budget.isPlanDue(now: environment.now()) else { return nil }
+        let files = TableFiles(table, environment: environment)
+        let manifests = try files.manifests(of: head)
+        let groups = try plan(manifests, files: files)
+        guard !groups.isEmpty else { return nil }
+        do {
+            return try Compaction(
+                groups: groups, manifests: manifests, files: files, keyFieldIDs: keyFieldIDs)
+        } catch {
+            budget.discardPlan()
+            throw error
+        }
     }
 
     private func plan(_ manifests: [ManifestFile], files: TableFiles) throws -> [CompactionGroup] {
@@ -125,7 +156,8 @@ final class TableMaintenance {
     }
 
     private func expire(_ table: inout LoadedTable) throws {
-        guard cleanup == nil, sweep == nil else { return }
+        // A paused compaction still reads the files of an earlier snapshot.
+        guard cleanup == nil, sweep == nil, paused == nil else { return }
         try table.metadata.checkPositionsBeforeExpiry(named: table.identifier)
         let expiry = try SnapshotExpiry(table: table.metadata, now: environment.now())
         guard expiry.isDue(previous: expiredAt, now: environment.now()) else { return }

@@ -15,6 +15,8 @@ final class CatalogSession {
     let environment: TableEnvironment
     /// The table of the latest `reload`, which precedes every commit.
     private(set) var lastReloaded: TableIdentifier?
+    /// The compaction that has paused. It holds a row group in memory, so no other table's compaction may pause.
+    weak var pausedCompaction: Compaction?
     private let context: any PluginContext
     private var lastConflict: ConnectError?
 

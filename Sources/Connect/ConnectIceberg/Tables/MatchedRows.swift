@@ -76,7 +76,7 @@ struct MatchedRows {
     func writeDeletes() throws(ConnectError) -> FileChanges {
         try ConnectError.catching {
             var changes = FileChanges()
-            var vectors: [(dataFile: DataFile, positions: RowPositions)] = []
+            var deletes: [(dataFile: DataFile, positions: RowPositions)] = []
             for file in matched {
                 let data = file.source.data
                 var deleted = try RowPositions(file.rows.lazy.map(\.position))
@@ -84,29 +84,33 @@ struct MatchedRows {
                 changes.removed += file.source.exclusiveDeletes
                 if (0..<Int(data.file.recordCount)).allSatisfy(deleted.contains) {
                     changes.removed.append(data)
-                } else if files.metadata.formatVersion >= 3 {
-                    vectors.append((data.file, deleted))
                 } else {
-                    changes.added.append(try writePositionDeletes(deleted, of: data.file))
+                    deletes.append((data.file, deleted))
                 }
             }
-            if !vectors.isEmpty {
-                let path = files.newLocation(.deletionVectors)
-                let puffin = DeletionVector.write(vectors, path: path)
-                try files.write(puffin.bytes, to: path)
-                changes.added += puffin.files
-            }
+            changes.added = try files.writeDeletes(deletes)
             return changes
         }
     }
+}
 
-    private func writePositionDeletes(_ positions: RowPositions, of data: DataFile) throws
-        -> DataFile
+extension TableFiles {
+    /// Writes one position delete file for each data file, or one file of deletion vectors in format version 3.
+    func writeDeletes(_ deletes: [(dataFile: DataFile, positions: RowPositions)]) throws
+        -> [DataFile]
     {
-        let (bytes, file) = try PositionDeletes.write(
-            positions, of: data, path: files.newLocation(.positionDeletes),
-            properties: files.writeProperties)
-        try files.write(bytes, to: file.path)
-        return file
+        if metadata.formatVersion >= 3, !deletes.isEmpty {
+            let path = newLocation(.deletionVectors)
+            let puffin = DeletionVector.write(deletes, path: path)
+            try write(puffin.bytes, to: path)
+            return puffin.files
+        }
+        return try deletes.map { data, positions in
+            let (bytes, file) = try PositionDeletes.write(
+                positions, of: data, path: newLocation(.positionDeletes),
+                properties: writeProperties)
+            try write(bytes, to: file.path)
+            return file
+        }
     }
 }

@@ -7,14 +7,16 @@ internal import Parquet
 /// The search for the rows that one table batch replaces or deletes. All commit attempts of the batch share a finder.
 final class RowFinder {
     private let columns: KeyColumns
-    private let keys: Set<ParquetKey>
+    private let orderedKeys: [ParquetKey]
+    /// The set is built only if the filter admits a file, which it does not for the rows of an ordered snapshot.
+    private lazy var keys = ParquetKeySet(orderedKeys)
     private let filter: KeyFilter
     /// The matches of each scanned data file, including deleted rows. A data file never changes.
     private var matchesByPath: [String: [MatchedRows.Row]] = [:]
 
     /// Creates a finder of `keys`, which `columns` must have created.
-    init(keys: Set<ParquetKey>, columns: KeyColumns) {
-        (self.keys, self.columns) = (keys, columns)
+    init(keys: [ParquetKey], columns: KeyColumns) {
+        (orderedKeys, self.columns) = (keys, columns)
         filter = KeyFilter(keys: keys, columns: columns)
     }
 
@@ -73,8 +75,8 @@ final class RowFinder {
         let keys = keys
         try reader.scanKeys { position, key in
             // Storing `key` itself would make the reader allocate a new buffer.
-            guard let index = keys.firstIndex(of: key) else { return }
-            rows.append(MatchedRows.Row(position: position, key: keys[index]))
+            guard let member = keys.member(equalTo: key) else { return }
+            rows.append(MatchedRows.Row(position: position, key: member))
         }
         return rows
     }

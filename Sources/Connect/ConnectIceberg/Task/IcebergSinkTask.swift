@@ -25,6 +25,7 @@ final class IcebergSinkTask: SinkTask {
     private let retrier: PutRetrier
     private let bufferBytesMax: Int
     private var reader: ChangeReader
+    private var events = SourceEventReader()
     private var router: TableRouter
     private var searches = DeleteEventSearches()
     /// The assigned partitions whose start is not determined yet. The task takes no records while one exists.
@@ -283,7 +284,7 @@ final class IcebergSinkTask: SinkTask {
         let (delivery, routes): (Delivery, [TableRouter.Route])
         do {
             guard var change = try reader.change(for: record) else { return true }
-            delivery = Delivery(record: record, event: SourceEvent(change, of: record))
+            delivery = Delivery(record: record, event: events.event(for: change, of: record))
             if delivery.event?.endsCopy == true, services.settings.copiesDatabase {
                 change.describeEmptyTable(key: record.record.key)
             }

@@ -241,7 +241,8 @@ final class SinkTable {
         let ids = positions.map { shape.schema.fields[$0].id }
         try checkKeyIsUnchanged(ids, in: batch)
         try batch.setKey(
-            ConnectError.catching { try KeyColumns(fieldIDs: ids, schema: shape.schema) })
+            ConnectError.catching { try KeyColumns(fieldIDs: ids, schema: shape.schema) },
+            hasPlaceholders: options.placeholder != nil)
         keyPositions = positions
     }
 
@@ -406,6 +407,7 @@ final class SinkTable {
             "maintenanceFailed", about: name,
             failures.isEmpty ? nil : failures.map(\.description).joined(separator: " "))
         try adopt(table)
+        if maintenance.hasPausedCompaction { idleDeadline = context.uptime + compactionTimeMax }
     }
 
     private func warnIfOwnerDiffers(_ table: LoadedTable) {
@@ -437,5 +439,11 @@ final class SinkTable {
     }
 
     private var schedule = MaintenanceSchedule()
-    private lazy var maintenance = TableMaintenance(session: services.session, branch: branch)
+    private lazy var maintenance = TableMaintenance(
+        session: services.session, branch: branch, compactionTimeMax: compactionTimeMax)
+
+    /// The time after which a compaction pauses for the next commit.
+    private var compactionTimeMax: Duration {
+        max(services.settings.config[IcebergSetting.commitInterval] / 2, .milliseconds(250))
+    }
 }

@@ -44,9 +44,12 @@ final class TableBatch {
     }
 
     /// Sets the key of the following upserts and deletes. The batch must have no key yet.
-    func setKey(_ columns: KeyColumns) throws(ConnectError) {
+    ///
+    /// - Parameter hasPlaceholders: True if an upsert may have unchanged columns.
+    func setKey(_ columns: KeyColumns, hasPlaceholders: Bool) throws(ConnectError) {
         rows = try shape.makeRows(keyFieldIDs: columns.fields.map(\.id))
-        keyedChanges = KeyedChanges(columns: columns, isTruncated: isTruncated)
+        keyedChanges = KeyedChanges(
+            columns: columns, isTruncated: isTruncated, allowsIncompleteRows: hasPlaceholders)
     }
 
     func upsert(_ upsert: Conversion.Upsert, of record: SinkRecord, isSuperseded: Bool)
@@ -55,12 +58,13 @@ final class TableBatch {
         guard let columns = keyedChanges?.columns else {
             preconditionFailure("The key must be set.")
         }
+        let key = columns.key(values: upsert.key.values)
         let row = UpsertedRow(
             upsert.row, missingColumns: upsert.unchangedColumns,
-            sourceKey: columns.key(values: (upsert.previousKey ?? upsert.key).values),
+            sourceKey: upsert.previousKey.map { columns.key(values: $0.values) } ?? key,
             record: record,
             isSuperseded: isSuperseded)
-        try keyedChanges?.upsert(row, into: rows)
+        try keyedChanges?.upsert(row, key: key, into: rows)
         recordCount += 1
     }
 
@@ -83,7 +87,7 @@ final class TableBatch {
     func truncate() {
         isTruncated = true
         keylessChanges = keylessChanges.map { KeylessChanges(columns: $0.columns) }
-        keyedChanges = keyedChanges.map { KeyedChanges(columns: $0.columns, isTruncated: true) }
+        keyedChanges?.truncate()
         recordCount += 1
     }
 
@@ -129,7 +133,7 @@ final class TableBatch {
         let finder =
             finder
             ?? RowFinder(
-                keys: Set(deleted.map { changes.columns.key(ofRow: $0.row) }),
+                keys: deleted.map { changes.columns.key(ofRow: $0.row) },
                 columns: changes.columns)
         self.finder = finder
         var remaining = Dictionary(

@@ -41,8 +41,10 @@ package struct KeyedChanges: Sendable {
     private enum Change {
         case deleted
         case complete([ParquetValue])
+        /// A complete row that cannot be the source of an incomplete row.
+        case encoded(ParquetRow, PartitionTuple)
         /// `earlier` is the index in `foldedRecords` of the previous record that needs the same source.
-        case incomplete(UpsertedRow, earlier: Int?)
+        indirect case incomplete(UpsertedRow, earlier: Int?)
     }
 
     /// The memory for a key in this value and in the search for the key's rows, besides the key's values.
@@ -55,16 +57,22 @@ package struct KeyedChanges: Sendable {
     package private(set) var memorySize = 0
     /// True if the changes follow a truncate event, so that the parent snapshot is no source of values.
     private let isTruncated: Bool
+    private let allowsIncompleteRows: Bool
+    /// The changed keys, in the order of their first changes.
+    package private(set) var keys: [ParquetKey] = []
+    /// The index of each key in `keys` and in `changes`.
     private var indices: [ParquetKey: Int] = [:]
     private var changes: [Change] = []
     /// The records of the incomplete rows that later incomplete rows have replaced, as linked lists.
     private var foldedRecords: [(record: SinkRecord, earlier: Int?)] = []
 
-    package init(columns: KeyColumns, isTruncated: Bool = false) {
+    /// - Parameter allowsIncompleteRows: False if no row will have missing columns. Each row is then encoded only once,
+    ///   and needs less memory.
+    package init(columns: KeyColumns, isTruncated: Bool = false, allowsIncompleteRows: Bool = true)
+    {
         (self.columns, self.isTruncated) = (columns, isTruncated)
+        self.allowsIncompleteRows = allowsIncompleteRows
     }
-
-    package var keys: Set<ParquetKey> { Set(indices.keys) }
 
     /// The rows that still need a source, each with all records that are bad if the source does not exist.
     package var incompleteRows: [(row: UpsertedRow, records: [SinkRecord])] {
@@ -79,6 +87,11 @@ package struct KeyedChanges: Sendable {
         }
     }
 
+    /// Discards all changes, and the parent snapshot as a source of values.
+    package mutating func truncate() {
+        self = Self(columns: columns, isTruncated: true, allowsIncompleteRows: allowsIncompleteRows)
+    }
+
     package mutating func delete(_ key: [ParquetValue]) {
         set(.deleted, for: columns.key(values: key), size: key.memorySize)
     }
@@ -87,21 +100,25 @@ package struct KeyedChanges: Sendable {
     ///
     /// - Parameter rows: The destination of the row, which decides whether the row fits.
     /// - Throws: An error of the kind `data`, without any change, if the record is bad.
-    package mutating func upsert(_ row: UpsertedRow, into rows: PartitionedRows)
+    package mutating func upsert(_ row: UpsertedRow, key: ParquetKey, into rows: PartitionedRows)
         throws(ConnectError)
     {
-        let change = try fold(row)
-        let key = columns.key(ofRow: row.values)
-        var size = row.values.memorySize
+        var change = try fold(row)
+        var size = 0
         switch change {
         case .complete(let values):
-            _ = try rows.encode(values)
-            size = values.memorySize
+            let (partition, encoded) = try rows.encode(values)
+            if allowsIncompleteRows {
+                size = values.memorySize
+            } else {
+                change = .encoded(encoded, partition)
+                size = encoded.memorySize + partition.values.memorySize
+            }
         case .incomplete(let incomplete, _):
             // During the commit, a bad record could no longer leave the replaced row in the table.
             _ = try rows.partition(of: incomplete.values)
-            size += size * Self.recordSizeFactor
-        case .deleted: break
+            size = row.values.memorySize * (1 + Self.recordSizeFactor)
+        case .deleted, .encoded: break
         }
         if row.sourceKey != key { set(.deleted, for: row.sourceKey, size: 0) }
         set(change, for: key, size: size)
@@ -110,8 +127,11 @@ package struct KeyedChanges: Sendable {
     /// Moves the rows that need no source to `rows`. The batch must take no further changes.
     package mutating func moveCompleteRows(to rows: inout PartitionedRows) throws(ConnectError) {
         for index in changes.indices {
-            guard case .complete(let values) = changes[index] else { continue }
-            try rows.add(values)
+            switch changes[index] {
+            case .complete(let values): try rows.add(values)
+            case .encoded(let row, let partition): rows.add(row, to: partition)
+            case .deleted, .incomplete: continue
+            }
             changes[index] = .deleted
         }
     }
@@ -122,6 +142,7 @@ package struct KeyedChanges: Sendable {
         var row = row
         switch indices[row.sourceKey].map({ changes[$0] }) ?? (isTruncated ? .deleted : nil) {
         case nil: return .incomplete(row, earlier: nil)
+        case .encoded: preconditionFailure("The changes allow no incomplete rows.")
         case .deleted:
             guard row.isSuperseded else { throw row.missingSourceError(columns: columns) }
             return row.standIn(in: columns).map(Change.complete) ?? .deleted
@@ -141,10 +162,11 @@ package struct KeyedChanges: Sendable {
 
     private mutating func set(_ change: Change, for key: ParquetKey, size: Int) {
         memorySize += size + Self.keyOverhead
-        if let index = indices[key] {
-            changes[index] = change
+        // Most keys are new, and need only one lookup.
+        if let index = indices.updateValue(changes.count, forKey: key) {
+            (indices[key], changes[index]) = (index, change)
         } else {
-            indices[key] = changes.count
+            keys.append(key)
             changes.append(change)
         }
     }

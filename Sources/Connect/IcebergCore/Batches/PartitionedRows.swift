@@ -27,11 +27,18 @@ package struct PartitionedRows: Sendable {
     /// Adds a row of values in the order of the schema. Throws an error of the kind `data` if the row does not fit.
     package mutating func add(_ values: [ParquetValue]) throws(ConnectError) {
         let (partition, row) = try encode(values)
-        let index = indices[partition] ?? groups.count
+        add(row, to: partition)
+    }
+
+    /// Adds a result of `encode`.
+    mutating func add(_ row: ParquetRow, to partition: PartitionTuple) {
+        let index =
+            groups.last?.partition == partition
+            ? groups.count - 1 : indices[partition] ?? groups.count
         if index == groups.count {
             indices[partition] = index
             groups.append(Group(partition: partition))
-            memorySize += values.count * Self.metricsBytesPerColumn
+            memorySize += layout.parquetSchema.fieldCount * Self.metricsBytesPerColumn
         }
         groups[index].rows.append(row)
         memorySize += row.memorySize

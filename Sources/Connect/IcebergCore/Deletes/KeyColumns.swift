@@ -32,6 +32,12 @@ package struct KeyColumns: Sendable {
     /// Returns the key that has one primitive value or null for each of `fields`.
     package func key(values: [ParquetValue]) -> ParquetKey {
         precondition(values.count == accessors.count, "A key needs one value for each column.")
-        return ParquetKey(zip(values, accessors).map { $0.promoted(to: $1.field.type) })
+        var values = values
+        for index in values.indices {
+            let promoted = values[index].promoted(to: accessors[index].field.type)
+            // Most values need no promotion, and the comparison spares them a copy of the array.
+            if promoted != values[index] { values[index] = promoted }
+        }
+        return ParquetKey(values)
     }
 }

@@ -28,16 +28,17 @@ package struct KeyFilter: Sendable {
 
     private var columns: [Column] = []
 
-    package init(keys: some Sequence<ParquetKey>, columns: KeyColumns) {
-        let parts = keys.map(\.parts)
+    /// Creates a filter in linear time if the keys are in ascending order, as those of a snapshot are.
+    package init(keys: [ParquetKey], columns: KeyColumns) {
+        let fields = columns.fields
         // Bounds exclude NaN, so a floating-point column excludes no file.
-        for (index, field) in columns.fields.enumerated()
+        for (index, field) in fields.enumerated()
         where field.type != .float && field.type != .double {
-            let values = parts.compactMap { $0[index] }.sorted {
+            let values = keys.compactMap { $0.value(followedBy: fields.count - 1 - index) }.sorted {
                 SingleValue.compare($0, $1, as: field.type) == -1
             }
             self.columns.append(
-                Column(field: field, hasNull: values.count < parts.count, values: values))
+                Column(field: field, hasNull: values.count < keys.count, values: values))
         }
     }
 

@@ -35,7 +35,8 @@ package struct ChangeReader {
             change.isCaptured = record.headers.contains { $0.key == ChangeEventHeader.runID }
             return isTombstone ? nil : change
         }
-        let previous = deleteEvents.removeValue(forKey: sinkRecord.origin)
+        let previous =
+            deleteEvents.isEmpty ? nil : deleteEvents.removeValue(forKey: sinkRecord.origin)
         if isTombstone {
             if let previous, previous.offset < sinkRecord.offset,
                 previous.key.javaText.utf8.elementsEqual(record.key.value.javaText.utf8)

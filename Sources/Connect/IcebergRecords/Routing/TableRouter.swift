@@ -36,6 +36,7 @@ package struct TableRouter {
     private let routeField: FieldPath?
     /// The tables for recent topics, or for recent values of the route field.
     private var cache: [ExactName: [TableIdentifier]] = [:]
+    private var latest: (name: ExactName, tables: [TableIdentifier])?
 
     /// - Parameter defaultNamespace: The namespace of a name that has none, or nil for the path catalog. With a
     ///   namespace, the dots in a topic's name become underscores.
@@ -124,7 +125,11 @@ package struct TableRouter {
 
     private mutating func tables(for text: String?) throws(ConnectError) -> [TableIdentifier] {
         guard let text else { return [] }
-        if let known = cache[ExactName(text)] { return known }
+        if let latest, latest.name == ExactName(text) { return latest.tables }
+        if let known = cache[ExactName(text)] {
+            latest = (ExactName(text), known)
+            return known
+        }
         let tables = try findTables(for: text)
         if cache.count >= Self.cachedNamesMax { cache.removeAll() }
         if text.utf8.count <= Self.nameLengthMax { cache[ExactName(text)] = tables }

@@ -149,6 +149,7 @@ final class Column {
     }
 
     /// Calls `body` for each field of a struct or a map, with the position of the field's column.
+    @inline(__always)
     func forEachField(
         of value: Value, schema: Schema?,
         _ body: (_ name: String, Value, _ position: Int?, SourceType) throws(ConnectError) -> Void

@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// A name that equals only a name with the same bytes. `String` also merges canonically equivalent code points.
 struct ExactName: Hashable {
     private let text: String
@@ -5,7 +7,7 @@ struct ExactName: Hashable {
     init(_ text: String) { self.text = text }
 
     static func == (left: Self, right: Self) -> Bool {
-        left.text.utf8.elementsEqual(right.text.utf8)
+        left.text.compareBytes(to: right.text) == 0
     }
 
     func hash(into hasher: inout Hasher) { hasher.combine(text) }

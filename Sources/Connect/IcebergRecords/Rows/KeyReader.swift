@@ -25,6 +25,8 @@ struct KeyReader {
     private let names: [String]
     /// True once a record's primitive key has differed from its row's key column. Such a key cannot delete a row.
     var hasUnrelatedKeys = false
+    /// The key columns for the schema of the latest key that was a struct.
+    private var latest: (schema: Schema, columns: [Int])?
 
     init(root: Column, schema: IcebergSchema, idColumns: [String]) {
         self.root = root
@@ -83,7 +85,15 @@ struct KeyReader {
         return previous.values.contains(.null) || previous.isIdentical(to: key) ? nil : previous
     }
 
-    private func columns(for key: Value) throws(ConnectError) -> [Int] {
+    private mutating func columns(for key: Value) throws(ConnectError) -> [Int] {
+        guard case .struct(let contents) = key else { return try findColumns(for: key) }
+        if let latest, latest.schema === contents.schema { return latest.columns }
+        let columns = try findColumns(for: key)
+        latest = (contents.schema, columns)
+        return columns
+    }
+
+    private func findColumns(for key: Value) throws(ConnectError) -> [Int] {
         let columns = try columnNames(for: key).map { name throws(ConnectError) in
             guard let position = root.position(ofField: name) else {
                 throw ConnectError(

@@ -77,7 +77,7 @@ package final class RowConverter {
     /// The record schemas that are known to need no evolution.
     private var coveredSchemas: Set<SchemaPair> = []
     /// The latest schemas that have passed the checks of `convert` and of `migration`.
-    private var checked: (types: Schema?, migration: SchemaPair?) = (nil, nil)
+    private var checked: (types: Schema?, evolution: SchemaPair?, migration: SchemaPair?)
 
     /// - Parameter nameMapping: The value of the table property `schema.name-mapping.default`.
     /// - Throws: An error of the kind `fatal` if the name mapping or a column's default value is unusable.
@@ -187,10 +187,11 @@ package final class RowConverter {
         if let rowSchema = change.row.value.struct?.schema {
             let pair = SchemaPair(
                 row: rowSchema, key: change.action == .upsert ? change.key.schema : nil)
-            if !coveredSchemas.contains(pair) {
+            if pair != checked.evolution, !coveredSchemas.contains(pair) {
                 if let evolution = try evolution(for: change) { return evolution }
                 if coveredSchemas.count >= Self.coveredSchemasMax { coveredSchemas.removeAll() }
                 coveredSchemas.insert(pair)
+                checked.evolution = pair
             }
             return try convertWithoutEvolution(change)
         }

@@ -5,6 +5,8 @@ package struct ParquetKey: Hashable, Sendable {
 
     /// Creates a key from scalar values. A decimal must be minimal.
     package init(_ values: [ParquetValue]) {
+        // The capacity suffices for numbers and UUIDs.
+        bytes.reserveCapacity(20 * values.count)
         for value in values {
             let start = bytes.count
             switch value {
@@ -25,16 +27,14 @@ package struct ParquetKey: Hashable, Sendable {
         }
     }
 
-    /// The bytes of each value, or nil for a null. A number is little-endian.
-    package var parts: [[UInt8]?] {
-        var (parts, rest) = ([[UInt8]?](), bytes[...])
-        while !rest.isEmpty {
-            let length = rest.suffix(4).reversed().reduce(0) { $0 << 8 | Int($1) }
-            rest = rest.dropLast(4)
-            parts.append(length == 0 ? nil : Array(rest.suffix(length - 1)))
-            rest = rest.dropLast(max(length - 1, 0))
-        }
-        return parts.reversed()
+    /// Returns the bytes of a value, or nil for a null. A number is little-endian.
+    ///
+    /// - Parameter following: The number of values after this value.
+    package func value(followedBy following: Int) -> [UInt8]? {
+        var end = bytes.count
+        func length() -> Int { Int(bytes.span.signedInteger(in: end - 4..<end)) }
+        for _ in 0..<following { end -= 4 + max(length() - 1, 0) }
+        return length() == 0 ? nil : Array(bytes[end - 3 - length()..<end - 4])
     }
 
     package func hash(into hasher: inout Hasher) {

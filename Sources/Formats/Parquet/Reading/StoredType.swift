@@ -68,7 +68,7 @@ struct StoredType: Sendable {
 
     /// Returns the value that converted bytes represent.
     func value(_ bytes: [UInt8]) throws(ParquetError) -> ParquetValue {
-        var integer: Int64 { ColumnStatistics.decodeSignedInteger(bytes[...]) }
+        var integer: Int64 { bytes.span.signedInteger(in: 0..<bytes.count) }
         switch requested {
         case .boolean: return .boolean(bytes[0] != 0)
         case .int32, .date, .timeMillis: return .int32(Int32(integer))
@@ -78,10 +78,10 @@ struct StoredType: Sendable {
         // The copy has no unused capacity, unlike the caller's buffer.
         case .bytes, .fixed, .uuid, .decimal: return .bytes(bytes.map { $0 })
         case .string, .enumeration:
-            guard let text = String(validating: bytes, as: UTF8.self) else {
+            // `String(validating:as:)` looks up type metadata in each call.
+            do { return .string(String(copying: try UTF8Span(validating: bytes.span))) } catch {
                 throw .corrupt("a string is not valid UTF-8")
             }
-            return .string(text)
         }
     }
 

@@ -116,7 +116,7 @@ final class MaintainedTable {
     func finder(_ ids: some Sequence<Int>) throws -> RowFinder {
         let columns = try KeyColumns(fieldIDs: [1], schema: table.metadata.currentSchema)
         return RowFinder(
-            keys: Set(ids.map { columns.key(values: [.int32(Int32($0))]) }), columns: columns)
+            keys: ids.map { columns.key(values: [.int32(Int32($0))]) }, columns: columns)
     }
 
     func upsert(_ rows: [Int: Row] = [:], deleting ids: [Int] = []) throws {
@@ -125,10 +125,12 @@ final class MaintainedTable {
         #expect(try commit(changes).mergeFailure == nil)
     }
 
-    func makeMaintenance(catalog: any Catalog) -> TableMaintenance {
+    func makeMaintenance(catalog: any Catalog, compactionTimeMax: Duration? = nil)
+        -> TableMaintenance
+    {
         TableMaintenance(
             session: CatalogSession(catalog: catalog, environment: environment, context: context),
-            branch: "main")
+            branch: "main", compactionTimeMax: compactionTimeMax)
     }
 
     func maintain() -> [ConnectError] { maintenance.run(on: &table) }

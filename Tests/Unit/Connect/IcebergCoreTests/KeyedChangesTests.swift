@@ -29,7 +29,7 @@ struct KeyedChangesTests {
             sourceKey: key(source ?? id), record: ModelTable.record(offset),
             isSuperseded: isSuperseded)
         offset += 1
-        try changes.upsert(row, into: rows)
+        try changes.upsert(row, key: key(id), into: rows)
     }
 
     private func key(_ id: Int64) -> ParquetKey { changes.columns.key(values: [.int64(id)]) }
@@ -64,6 +64,20 @@ struct KeyedChangesTests {
         #expect(row.values == [.int64(2), .string("a"), .null] && row.missingColumns == [2])
         #expect(row.sourceKey == key(1))
         #expect(records.map(\.offset) == [0, 1, 2])
+    }
+
+    @Test
+    mutating func `rows that are encoded at once keep only the latest change of each key`() throws {
+        changes = KeyedChanges(columns: changes.columns, allowsIncompleteRows: false)
+        try upsert(3, "a", "b")
+        try upsert(1, "c", "d")
+        try upsert(3, "e", "f")
+        try upsert(2, "g", "h", from: 1)
+        #expect(
+            try completeRows() == [
+                [.int64(3), .string("e"), .string("f")], [.int64(2), .string("g"), .string("h")],
+            ])
+        #expect(changes.keys == [key(3), key(1), key(2)])
     }
 
     @Test
