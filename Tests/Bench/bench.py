@@ -236,7 +236,9 @@ def read_options():
         help="run only the shapes of `openmessaging` on these axes, such as `partitions`",
     )
     parser.add_argument(
-        "--baseline", type=os.path.abspath, help="another Martlet binary for `batch-cost`, `connectors` and `operations`"
+        "--baseline",
+        type=os.path.abspath,
+        help="another Martlet binary for `batch-cost`, `connectors`, `copy` and `operations`",
     )
     parser.add_argument("--replicas", type=int, default=rolling_restart.REPLICAS, help="size of `rolling-restart`")
     parser.add_argument("--rate", type=int, help="records/s of the shapes in `openmessaging` that vary no rate")

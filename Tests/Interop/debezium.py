@@ -34,6 +34,14 @@ def worker(cluster, directory, command=None, **properties):
     )
 
 
+def benchmark_command() -> list[str]:
+    """Returns the worker's command with the options of connect-standalone.sh that affect speed and memory."""
+    java, *arguments = distribution.java(MAIN_CLASS, log_level="WARN", default_flags=True)
+    options = ["-Xms256m", "-Xmx2g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
+    # The JVM must keep its idle compiler threads, because the CPU time of a thread that has ended is unknown.
+    return [java, *options, "-XX:-UseDynamicNumberOfCompilerThreads", *arguments]
+
+
 def capture_all(cases):
     """Returns Debezium's events for all cases of the module `cases`."""
     with Cluster(1) as cluster, tempfile.TemporaryDirectory() as directory:

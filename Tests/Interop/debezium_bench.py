@@ -155,20 +155,6 @@ def main():
         "value_converter_schemas_enable": options.schemas,
         "offset_flush_interval_ms": 10_000,
     }
-    # These are the options of connect-standalone.sh that affect speed and memory.
-    java = [
-        "java",
-        "-Xms256m",
-        "-Xmx2g",
-        "-server",
-        "-XX:+UseG1GC",
-        "-XX:MaxGCPauseMillis=20",
-        "-Dlevel=WARN",
-        f"-Dlog4j2.configurationFile={distribution.HERE}/log4j2.properties",
-        "-cp",
-        ":".join(distribution.jars()),
-        debezium.MAIN_CLASS,
-    ]
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster(1))
         cluster.start(timeout=120)
@@ -178,7 +164,7 @@ def main():
         directories = [stack.enter_context(tempfile.TemporaryDirectory()) for _ in range(2)]
         workers = {"martlet": StandaloneWorker(cluster, directories[0], cluster.port_base + 60, **settings)}
         if debezium.HOME and distribution.HOME:
-            workers["debezium"] = debezium.worker(cluster, directories[1], java, **settings)
+            workers["debezium"] = debezium.worker(cluster, directories[1], debezium.benchmark_command(), **settings)
         results = {name: [] for name in workers}
         for worker in workers.values():
             stack.callback(worker.kill)
