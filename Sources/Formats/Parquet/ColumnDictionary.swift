@@ -22,7 +22,7 @@ struct ColumnDictionary {
 
     var memorySize: Int { page.capacity + 4 * (valueEnds.capacity + slots.capacity) }
 
-    /// Returns the index of each value of a page, or nil if the dictionary has no room for one of the values.
+    /// Returns the index of each value of a page, or nil if the dictionary cannot add one of the values.
     mutating func indexes(of values: PlainValues) -> [UInt32]? {
         var indexes: [UInt32] = []
         var previous: ArraySlice<UInt8>?
