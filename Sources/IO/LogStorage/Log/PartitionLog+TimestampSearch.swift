@@ -76,7 +76,7 @@ public struct BatchTimestampSearch: Sendable {
     {
         // An uncompressed batch is already in memory, whatever its size.
         var records = try batch.records(limit: max(decompressedMax, batch.sizeInBytes))
-        while let record = try records.next() {
+        while let record = try records.nextLocation() {
             if record.timestamp >= target, record.offset >= start {
                 return TimestampOffset(
                     timestamp: record.timestamp, offset: record.offset,
