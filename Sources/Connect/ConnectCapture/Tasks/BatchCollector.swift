@@ -41,6 +41,8 @@ package final class BatchCollector {
         } catch {
             discardSession()
             guard error.isRetriable else { throw error }
+            // A widened column needs only a new session, and a backoff would add up for many columns.
+            guard writer.settings.widenedColumns.tablesToCopy.isEmpty else { return }
             consecutiveFailures += 1
             let limit = writer.settings[CaptureKeys.retriesMax]
             guard limit < 0 || consecutiveFailures <= limit else {
