@@ -33,7 +33,7 @@ package enum SourceTopicName {
         let parts = name.utf8.dropFirst(prefix.utf8.count + 1).split(separator: UInt8(ascii: "."))
         guard parts.count == 2 else { return nil }
         let names =
-            unpacked(parts.map { String(decoding: $0, as: UTF8.self) })
+            decodedFromBase64(parts.map { String(decoding: $0, as: UTF8.self) })
             ?? parts.compactMap { decoded(Array($0)) }
         guard names.count == 2, topic(prefix: prefix, schema: names[0], table: names[1]) == name
         else { return nil }
@@ -41,7 +41,7 @@ package enum SourceTopicName {
     }
 
     /// Returns the names in the two last parts of a topic with base64, or nil for a topic of the other form.
-    private static func unpacked(_ parts: [String]) -> [String]? {
+    private static func decodedFromBase64(_ parts: [String]) -> [String]? {
         guard ["-utf8", "-utf16"].contains(parts[0]),
             let bytes = SharedBytes(base64URL: parts[1])?.array
         else { return nil }

@@ -76,7 +76,7 @@ package final class EventTable {
     }
 
     /// With `verification.mode=copy`, widens a column that cannot hold its current value, and throws a retriable error.
-    /// The task then connects again, converts the row anew, and copies the table. Otherwise this method does nothing.
+    /// The task then connects again, converts the row again, and copies the table. Otherwise this method does nothing.
     package func widenIfPossible(_ field: EventField) throws(ConnectError) {
         guard settings.copiesTables, warnings.onTableFailure != nil,
             settings.widenedColumns.insert(field.name, ofType: field.type.name, in: name)

@@ -25,6 +25,7 @@ package final class TableCopies {
 
     private static let pollInterval = Duration.milliseconds(200)
     /// The pause before the task copies a table again by itself, as a multiple of the previous copy's duration.
+    /// Sinks do not commit a table that awaits a copy after DDL, so that pause lasts only as long as the previous copy.
     private static let pauseFactor = 10
     /// The shortest pause before the task repeats a copy that has ended early.
     private static let retryDelay = Duration.seconds(1)
@@ -51,7 +52,8 @@ package final class TableCopies {
     private var running: (table: String, start: Duration)?
     /// The table of the latest copy, until that copy is complete.
     private var incompleteTable: String?
-    private var pauseEnds: [String: Duration] = [:]
+    /// The end of each table's pause after DDL, and of its pause after any other change.
+    private var pauseEnds: [String: (short: Duration, long: Duration)] = [:]
     private var nextPoll = Duration.zero
     /// True if the batch may have rows of the initial snapshot.
     private var wasInitialSnapshot = true
@@ -71,8 +73,12 @@ package final class TableCopies {
         guard pending.isEmpty, now >= nextPoll else { return nil }
         nextPoll = now + Self.pollInterval
         if let (table, start) = running.take() {
-            pauseEnds = pauseEnds.filter { $0.value > now }
-            pauseEnds[table] = max(pauseEnds[table] ?? now, now + (now - start) * Self.pauseFactor)
+            pauseEnds = pauseEnds.filter { $0.value.long > now }
+            let shortest = pauseEnds[table]?.short ?? now
+            pauseEnds[table] = (
+                max(shortest, now + (now - start)),
+                max(shortest, now + (now - start) * Self.pauseFactor)
+            )
         }
         let mode = writer.checks.settings.mode
         let (sources, changed) = writer.checks.withState {
@@ -80,7 +86,12 @@ package final class TableCopies {
         }
         served.formIntersection(sources)
         let requested = sources.filter { $0.copyRequest != nil && !served.contains($0) }
-        let due = requested.map(\.table) + changed.sorted().filter { now >= pauseEnds[$0] ?? now }
+        let withheld = changed.isEmpty ? [] : try tablesAwaitingCopy()
+        let due =
+            requested.map(\.table)
+            + changed.sorted().filter { name in
+                now >= pauseEnds[name].map { withheld.contains(name) ? $0.short : $0.long } ?? now
+            }
         guard let table = try due.first(where: canCopy) else { return nil }
         // The look for DDL reads the whole catalog, which would dominate the copies of many empty tables.
         if !writer.checks.withState({ $0.tracker.isUnwritten(table) }) { try refresh() }
@@ -207,7 +218,7 @@ package final class TableCopies {
             let name = incompleteTable.take(), writer.settings.copiesTables
         {
             writer.checks.withState { $0.tracker.requestCopy(of: name) }
-            pauseEnds[name] = nextPoll + Self.retryDelay
+            pauseEnds[name] = (nextPoll + Self.retryDelay, nextPoll + Self.retryDelay)
         }
         inspectRecords()
         inspectedCount = 0

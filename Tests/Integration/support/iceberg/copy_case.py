@@ -1,6 +1,7 @@
 """The base classes of the tests for `martlet copy`."""
 
 import itertools
+import json
 import os
 import pathlib
 import signal
@@ -15,6 +16,13 @@ from support.connect.databases import PASSWORD, MariaDB, MySQL, PostgreSQL, even
 from support.iceberg.readers import DuckDB, reader
 
 TIMEOUT_SECONDS = 240
+SHOP = """
+    CREATE TABLE orders (id int PRIMARY KEY, customer varchar(20), total decimal(10, 2));
+    INSERT INTO orders VALUES (1, 'ann', 12.50), (2, 'bob', 7.25), (3, NULL, 99.00);
+    CREATE TABLE visits (page varchar(20), seconds int);
+    INSERT INTO visits VALUES ('home', 1), ('home', 1), ('cart', 2);
+    CREATE TABLE refunds (id int PRIMARY KEY, reason varchar(20));
+"""
 
 
 class RunningCopy:
@@ -109,6 +117,11 @@ class CopyTestCase(unittest.TestCase):
             f"WHERE table_schema = '{self.schema}' AND table_name = '{table}' ORDER BY ordinal_position"
         )
         return [name for (name,) in columns], sorted(self.sql(f"SELECT * FROM {table}"))
+
+    def omissions(self):
+        """Returns the state of each table that the published tag omits."""
+        cut = json.loads((self.lake / "martlet-copy.json").read_text())
+        return {each["source"].partition(".")[2]: each["state"] for each in cut["omitted"]}
 
     def assert_copied(self, *tables):
         for table in tables:
