@@ -260,8 +260,8 @@ final class SinkTable {
             "numbersStoredAsText", about: name,
             textNumberColumns.isEmpty
                 ? nil
-                : "The table \(name) stores the numbers of the columns \(textNumberColumns) as exact text, because they "
-                    + "may not fit an Iceberg decimal. Cast these columns before you compare or add their values."
+                : "The table \(name) stores the numbers of the columns \(textNumberColumns) as exact text, because "
+                    + "they may not fit an Iceberg decimal. Cast these columns before you compare or add their values."
         )
     }
 
