@@ -120,11 +120,12 @@ int ctls_try_handshake(ctls_context *client_context, ctls_context *server_contex
 
 struct ctls_result ctls_read(ctls_stream *stream, const struct iovec *parts, int count) {
     int64_t total = 0;
+    // Clearing is slow, and a successful call leaves the error queue empty.
+    ERR_clear_error();
     for (int i = 0; i < count; i++) {
         size_t filled = 0;
         while (filled < parts[i].iov_len) {
             size_t received = 0;
-            ERR_clear_error();
             errno = 0;
             int status = SSL_read_ex(
                 stream, (char *)parts[i].iov_base + filled, parts[i].iov_len - filled, &received);
@@ -153,6 +154,7 @@ struct ctls_result ctls_write(
     int64_t total = 0;
     size_t at = 0;
     int part = 0;
+    ERR_clear_error();
     while (part < count && (size_t)total < limit) {
         // OpenSSL requires a retried write to begin with the same bytes and to be no shorter. This holds because the
         // caller only appends to the buffers.
@@ -165,7 +167,6 @@ struct ctls_result ctls_write(
             record = scratch;
         }
         size_t written = 0;
-        ERR_clear_error();
         errno = 0;
         int status = SSL_write_ex(stream, record, size, &written);
         if (status != 1) return classify_failure(stream, status, total);
