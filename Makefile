@@ -32,7 +32,7 @@ SANITIZED_BUILD := $(BUILD)/sanitized
 # LIBRARIES are the dependencies of the martlet binary.
 LIBRARIES := build-essential curl pkg-config python3 zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev libedit-dev libpcre2-dev libkrb5-dev libcurl4-openssl-dev libmicrohttpd-dev libjs-chart.js \
-	libpq-dev libmariadb-dev libsqlite3-dev libyaml-dev \
+	libpq-dev libmariadb-dev libsqlite3-dev libyaml-dev libdeflate-dev \
 	libprotobuf-dev libprotoc-dev libmimalloc-dev
 # The dependencies of `make test`, which include those of MartletStreams. These packages contain no system service.
 TEST_PACKAGES := librocksdb-dev tzdata openssl kcat python3-venv iproute2

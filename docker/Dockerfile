@@ -35,7 +35,7 @@ FROM ${BASE_IMAGE}
 # the health checks and init containers of existing compose files.
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      zlib1g liblz4-1 libzstd1 libsnappy1v5 libssl3 libedit2 libpcre2-8-0 libgssapi-krb5-2 libcurl4 \
+      zlib1g libdeflate0 liblz4-1 libzstd1 libsnappy1v5 libssl3 libedit2 libpcre2-8-0 libgssapi-krb5-2 libcurl4 \
       libmicrohttpd12 libpq5 libmariadb3 libsqlite3-0 libyaml-0-2 ca-certificates tzdata \
       curl net-tools netcat-openbsd procps wget \
     && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/apt /var/log/dpkg.log \

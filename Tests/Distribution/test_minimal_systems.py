@@ -91,7 +91,7 @@ class MinimalSystem:
 
     def test_tarball_prefers_the_libraries_of_the_system(self):
         self.extract_tarball()
-        self.install("libcurl4 libmicrohttpd12 libsnappy1v5 libyaml-0-2")
+        self.install("libcurl4 libdeflate0 libmicrohttpd12 libsnappy1v5 libyaml-0-2")
         loaded = self.run_scenario("/opt/martlet/bin")
         self.assertEqual(len([path for path in loaded if "/libcrypto." in path]), 1, loaded)
         self.assertEqual([path for path in loaded if path.startswith("/opt/")], [])

@@ -6,7 +6,7 @@ public enum RawCompression {
     /// Compresses `bytes` to the DEFLATE format (RFC 1951).
     public static func deflate(_ bytes: SharedBytes) throws(CompressionError) -> SharedBytes {
         try checkSize(bytes, .gzip)
-        return try Gzip.compress(bytes, level: -1, windowBits: Gzip.rawWindowBits)
+        return try Gzip.compress(bytes, level: -1, isRaw: true)
     }
 
     /// Decompresses DEFLATE data. Output of more than `limit` bytes throws `limitExceeded`.
@@ -14,7 +14,7 @@ public enum RawCompression {
         _ bytes: SharedBytes, limit: Int
     ) throws(CompressionError) -> SharedBytes {
         try checkSize(bytes, .gzip)
-        return try Gzip.decompress(bytes, limit: limit, windowBits: Gzip.rawWindowBits)
+        return try Gzip.decompress(bytes, limit: limit, isRaw: true)
     }
 
     /// Compresses `bytes` to one Snappy block, which `CompressionCodec.snappy` can decompress.
@@ -38,17 +38,17 @@ public enum RawCompression {
 
     /// Returns the CRC-32 of ISO 3309, which differs from the CRC-32C of record batches.
     public static func crc32(_ bytes: SharedBytes) -> UInt32 {
-        // SAFETY: zlib reads `count` bytes from the buffer, which is valid until the closure ends.
+        // SAFETY: the library reads `count` bytes from the buffer, which is valid until the closure ends.
         unsafe bytes.withUnsafeBytes {
-            unsafe UInt32(crc32_z(0, $0.bindMemory(to: UInt8.self).baseAddress, $0.count))
+            unsafe libdeflate_crc32(0, $0.baseAddress, $0.count)
         }
     }
 
     /// Returns the same checksum as `crc32(_:)` for a part of an array, without copying the bytes.
     public static func crc32(of bytes: ArraySlice<UInt8>) -> UInt32 {
-        // SAFETY: zlib reads `count` bytes from the buffer, which is valid until the closure ends.
+        // SAFETY: the library reads `count` bytes from the buffer, which is valid until the closure ends.
         unsafe bytes.withUnsafeBytes {
-            unsafe UInt32(crc32_z(0, $0.bindMemory(to: UInt8.self).baseAddress, $0.count))
+            unsafe libdeflate_crc32(0, $0.baseAddress, $0.count)
         }
     }
 

@@ -143,7 +143,7 @@ class PackageTests(Page):
     def test_debian_package_declares_version_dependencies_and_conffile(self):
         self.assertEqual(output_of("dpkg-deb", "--field", self.package, "Version").strip(), self.version)
         depends = output_of("dpkg-deb", "--field", self.package, "Depends")
-        for name in "adduser", "libc6", "liblz4", "libsnappy", "libssl", "libzstd", "zlib1g":
+        for name in "adduser", "libc6", "libdeflate", "liblz4", "libsnappy", "libssl", "libzstd", "zlib1g":
             self.assertIn(name, depends)
         self.assertEqual(
             read(self.root, "DEBIAN", "conffiles"), "/etc/martlet/backup.env\n/etc/martlet/server.properties\n"
