@@ -9,8 +9,7 @@ extension Controller {
         _ rules: [AclBinding]
     ) throws(ControllerError) -> ControllerResult<[ControllerError?]> {
         var records: [MetadataRecord] = []
-        var known: Set<AclBinding> = []
-        image.forEachAcl { known.insert($1) }
+        var created: Set<AclBinding> = []
         let errors = rules.map { rule -> ControllerError? in
             if let validationError = Self.validationError(in: rule) {
                 return ControllerError(.invalidRequest, validationError)
@@ -21,7 +20,7 @@ extension Controller {
                     .unsupportedVersion,
                     "An ACL for a CIDR range requires metadata.version 4.4-IV1 or later")
             }
-            guard known.insert(rule).inserted else { return nil }
+            guard !image.hasAcl(rule), created.insert(rule).inserted else { return nil }
             let id = UUID.random { random.next() }
             records.append(.accessControlEntry(AccessControlEntryRecord(id, rule)))
             return nil
@@ -37,8 +36,7 @@ extension Controller {
     ) throws(ControllerError) -> ControllerResult<[[AclBinding]]> {
         var records: [MetadataRecord] = []
         var removed = [[AclBinding]](repeating: [], count: filters.count)
-        var ruleCount = 0
-        image.forEachAcl { _, _ in ruleCount += 1 }
+        let ruleCount = image.aclCount
         guard filters.count * ruleCount <= Self.aclComparisonsMax else {
             throw ControllerError(
                 .policyViolation,
@@ -46,7 +44,7 @@ extension Controller {
                     + "Send at most \(Self.aclComparisonsMax / ruleCount) filters in one request.")
         }
         var matchCount = 0
-        image.forEachAcl { id, rule in
+        image.forEachAcl(possiblyMatching: filters) { id, rule in
             guard matchCount <= Self.aclMatchesMax else { return }
             let matching = filters.indices.filter { filters[$0].matches(rule) }
             guard !matching.isEmpty else { return }

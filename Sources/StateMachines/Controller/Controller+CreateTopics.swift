@@ -17,7 +17,6 @@ extension Controller {
         var draft = draft
         var placer = ReplicaPlacer(image.undrainedBrokers, random: &random)
         let named = DuplicateDetector(topics.map(\.name))
-        var names = TopicNameCollisionIndex()
         var results: [TopicResult<CreatedTopic>] = []
         var rejected: Set<Identifier> = []
         for topic in topics {
@@ -31,13 +30,12 @@ extension Controller {
                 guard !named.isRepeated(topic.name) else {
                     throw ControllerError(.invalidRequest, "Duplicate topic name.")
                 }
-                try checkName(topic.name, &names, draft, isVisible)
+                try checkName(topic.name, draft, isVisible)
                 // A topic that cannot fit is rejected before its partitions are placed.
                 let partitions = max(Int(topic.partitions), topic.assignments.count, 1)
                 guard count + 1 + partitions <= recordsMax else { throw Self.tooManyPartitions }
                 let created = try create(topic, &placer, isWithinQuota, in: &draft)
                 guard draft.records.count <= recordsMax else { throw Self.tooManyPartitions }
-                names.add(topic.name)
                 results.append(TopicResult(name: topic.name, outcome: .success(created)))
             } catch {
                 draft.rollBack(to: before, count)
@@ -51,8 +49,7 @@ extension Controller {
     mutating func createMirroredTopic(_ topic: NewTopic, in draft: inout MetadataDraft)
         throws(ControllerError) -> TopicID
     {
-        var names = TopicNameCollisionIndex()
-        try checkName(topic.name, &names, draft) { _ in true }
+        try checkName(topic.name, draft) { _ in true }
         var placer = ReplicaPlacer(image.undrainedBrokers, random: &random)
         return try create(topic, &placer, { _ in true }, in: &draft).id
     }
@@ -131,8 +128,7 @@ extension Controller {
 
 extension Controller {
     private func checkName(
-        _ name: Identifier, _ names: inout TopicNameCollisionIndex, _ draft: MetadataDraft,
-        _ isVisible: (Identifier) -> Bool
+        _ name: Identifier, _ draft: MetadataDraft, _ isVisible: (Identifier) -> Bool
     ) throws(ControllerError) {
         if let validationError = TopicNameValidator.validationError(in: name) {
             throw ControllerError(.invalidTopicException, validationError)
@@ -145,7 +141,7 @@ extension Controller {
             throw ControllerError(.topicAlreadyExists, "Topic '\(name)' already exists.")
         }
         guard image.deletedTopic(restoringAs: name) == nil else { throw Self.nameIsReserved(name) }
-        guard let collision = names.collision(of: name, in: image) else { return }
+        guard let collision = draft.image.topicName(collidingWith: name) else { return }
         throw ControllerError(
             .invalidTopicException,
             isVisible(collision)

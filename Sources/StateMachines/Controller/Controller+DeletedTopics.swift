@@ -172,19 +172,15 @@ extension Controller {
             }
         }
         let retention = deletedTopicRetention
-        let oldestFirst = image.deletedTopicIDs.map { (id: $0, topic: image.deletedTopic($0)) }
-            .filter { $0.topic?.restore?.phase != .restoring }
-            .sorted {
-                ($0.topic?.retainedSince.rawValue ?? 0) < ($1.topic?.retainedSince.rawValue ?? 0)
-            }
+        guard let queue = active?.deletedTopics else { return ControllerResult([], .nothing) }
         let isHeld = image.deletionHold.coversAllNodes
         var count = 0
-        for (id, topic) in oldestFirst {
-            let isExpired = !isHeld && (topic.map { date >= $0.retainedSince + retention } ?? true)
-            guard isExpired || oldestFirst.count - count > Self.deletedTopicsMax,
+        for entry in queue.oldestFirst {
+            let isExpired = !isHeld && (entry.retainedSince.map { date >= $0 + retention } ?? true)
+            guard isExpired || queue.count - count > Self.deletedTopicsMax,
                 draft.records.count < ControllerSettings.electionsMax
             else { break }
-            draft.removeState(ofDeletedTopic: id)
+            draft.removeState(ofDeletedTopic: entry.id)
             count += 1
         }
         return ControllerResult(

@@ -117,8 +117,7 @@ extension Controller {
                 "A topic with the requested name already exists. A client may have created it "
                     + "automatically. \(advice)")
         }
-        var names = TopicNameCollisionIndex()
-        guard names.collision(of: name, in: image) != nil else { return nil }
+        guard image.topicName(collidingWith: name) != nil else { return nil }
         return ControllerError(
             .invalidTopicException,
             "The requested name collides with an existing topic, because '.' and '_' are the same "

@@ -47,6 +47,7 @@ public struct Controller: Sendable {
         var reachability = BrokerReachabilityTracker()
         var timers: ControllerTimers
         var balancer: BalancerSession
+        var deletedTopics: DeletedTopicQueue
         var logComparisons = LogComparisonManager()
         var preferredElections = PreferredElectionBackoff()
         var rejectedProcesses = RejectedProcessTracker()
@@ -123,7 +124,7 @@ extension Controller {
         if image.features.isEmpty { records += initialRecords(with: bootstrap) }
         active = ActiveState(
             term: term, timers: ControllerTimers(settings, now: now),
-            balancer: BalancerSession(now: now))
+            balancer: BalancerSession(now: now), deletedTopics: DeletedTopicQueue(image))
         if image.hasDeletedTopics { active?.timers.deletedTopics = now }
         for registration in image.allBrokers {
             // A broker fenced by an earlier controller, at any offset so far, may not have replayed its fencing yet.
@@ -191,6 +192,7 @@ extension Controller {
         case .topicCreated(let id) where image.targetReplicationFactor(of: id) != nil:
             scheduleTargetFactors(now: now)
         case .config(let resource) where resource.kind == .deletedTopic:
+            if let id = resource.deletedTopicID { active?.deletedTopics.update(id, from: image) }
             active?.timers.deletedTopics = now
         default: break
         }

@@ -1,6 +1,6 @@
 public import Model
 
-/// An immutable index of ACLs that authorizes requests, like Kafka's `StandardAuthorizer` (KIP-11, 290, 801).
+/// An immutable set of ACLs that authorizes requests, like Kafka's `StandardAuthorizer` (KIP-11, 290, 801).
 ///
 /// A DENY takes precedence over any ALLOW. Only super users may access a resource without ACLs, unless
 /// `allow.everyone.if.no.acl.found` is set.
@@ -18,38 +18,24 @@ public final class Authorizer: Sendable {
         }
     }
 
-    private struct Resource: Hashable {
-        let kind: AclResourceType
-        let name: Identifier
-    }
-
     public let settings: Settings
     /// Whether the ACLs have been loaded.
     public let hasLoadedAcls: Bool
-    private let literal: [Resource: [AclBinding]]
-    private let prefixed: [Resource: [AclBinding]]
-    /// The distinct prefix lengths, in bytes, of the PREFIXED ACLs of each resource type.
-    private let prefixLengths: [AclResourceType: Set<Int>]
-    /// The parsed address ranges of ACL hosts that use CIDR notation.
-    private let networks: [Identifier: CIDRRange]
+    private let acls: AclIndex
+
+    /// Creates an authorizer with the ACLs of a metadata image, in constant time.
+    public init(_ settings: Settings, _ image: MetadataImage) {
+        self.settings = settings
+        hasLoadedAcls = true
+        acls = image.aclIndex
+    }
 
     public init(_ settings: Settings, _ rules: [AclBinding]) {
         self.settings = settings
         hasLoadedAcls = true
-        literal = Dictionary(grouping: rules.filter { $0.pattern == .literal }) {
-            Resource(kind: $0.kind, name: $0.name)
+        acls = rules.enumerated().reduce(into: AclIndex()) { index, rule in
+            index.insert(rule.element, id: UUID(high: 0, low: UInt64(rule.offset)))
         }
-        let prefixes = rules.filter { $0.pattern == .prefixed }
-        prefixed = Dictionary(grouping: prefixes) { Resource(kind: $0.kind, name: $0.name) }
-        prefixLengths = Dictionary(grouping: prefixes, by: \.kind).mapValues {
-            Set($0.map(\.name.utf8.count))
-        }
-        let hosts = Set(rules.map(\.host)).filter { $0.text.contains("/") }
-        networks = Dictionary(
-            uniqueKeysWithValues: hosts.compactMap { host in
-                CIDRRange(host.text).map { (host, $0) }
-            }
-        )
     }
 
     /// Creates an authorizer for use until the ACLs are loaded. It allows only super users, even with
@@ -57,16 +43,7 @@ public final class Authorizer: Sendable {
     public init(beforeAclsLoaded settings: Settings) {
         self.settings = settings
         hasLoadedAcls = false
-        literal = [:]
-        prefixed = [:]
-        prefixLengths = [:]
-        networks = [:]
-    }
-
-    public convenience init(_ settings: Settings, _ image: MetadataImage) {
-        var rules: [AclBinding] = []
-        image.forEachAcl { rules.append($1) }
-        self.init(settings, rules)
+        acls = AclIndex()
     }
 
     /// Returns whether the principal is a super user, to which ACLs do not apply.
@@ -83,11 +60,12 @@ public final class Authorizer: Sendable {
         guard hasLoadedAcls else { return false }
         let matching = rules(kind, name)
         var isAllowed = false
-        for rules in matching {
-            for rule in rules
-            where matches(rule, principal, host) && rule.applies(operation) {
-                if rule.permission == .deny { return false }
-                isAllowed = true
+        for principals in matching {
+            for entries in [principals[principal], principals[AclBinding.wildcardPrincipal]] {
+                for entry in entries ?? [] where entry.applies(to: operation, from: host) {
+                    if entry.rule.permission == .deny { return false }
+                    isAllowed = true
+                }
             }
         }
         return isAllowed || allowsByDefault(operation, kind, given: matching)
@@ -102,7 +80,7 @@ public final class Authorizer: Sendable {
     }
 
     private func allowsByDefault(
-        _ operation: AclOperation, _ kind: AclResourceType, given matching: [[AclBinding]]
+        _ operation: AclOperation, _ kind: AclResourceType, given matching: [AclIndex.Principals]
     ) -> Bool {
         guard settings.allowsEveryoneIfNoAclFound else { return false }
         // DELETE on the cluster resource always requires an explicit ACL, because this permission lets a principal
@@ -118,33 +96,28 @@ public final class Authorizer: Sendable {
     ) -> Bool {
         // No resource has an empty name, so this tests only the permissions that apply to every name.
         if allows(principal, from: host, to: operation, kind, "") { return true }
-        return [literal, prefixed].contains { rules in
-            rules.values.joined().contains { rule in
-                rule.kind == kind && rule.permission == .allow && matches(rule, principal, host)
-                    && rule.applies(operation)
-                    && allows(principal, from: host, to: operation, kind, rule.name)
+        return [principal, AclBinding.wildcardPrincipal].contains { owner in
+            acls.resources(of: owner).contains { resource in
+                resource.kind == kind && [.literal, .prefixed].contains(resource.pattern)
+                    && acls.entries(of: owner, in: resource).contains {
+                        $0.rule.permission == .allow && $0.applies(to: operation, from: host)
+                    }
+                    && allows(principal, from: host, to: operation, kind, resource.name)
             }
         }
     }
 
-    private func matches(_ rule: AclBinding, _ principal: Identifier, _ host: Identifier) -> Bool {
-        guard rule.principal == principal || rule.principal == AclBinding.wildcardPrincipal else {
-            return false
-        }
-        return rule.host == host || rule.host == AclBinding.wildcard
-            || networks[rule.host]?.contains(host.text) == true
-    }
-
     /// Returns the ACLs that match a resource, grouped by resource pattern.
-    private func rules(_ kind: AclResourceType, _ name: Identifier) -> [[AclBinding]] {
-        let names = [name, AclBinding.wildcard]
-        var found = names.compactMap { literal[Resource(kind: kind, name: $0)] }
-        let bytes = name.utf8
-        for length in prefixLengths[kind] ?? [] where length <= bytes.count {
-            let prefix = Identifier(String(decoding: bytes.prefix(length), as: UTF8.self))
-            if let rules = prefixed[Resource(kind: kind, name: prefix)] { found.append(rules) }
-        }
-        return found
+    private func rules(_ kind: AclResourceType, _ name: Identifier) -> [AclIndex.Principals] {
+        acls.resources(matching: kind, name).compactMap(acls.principals(of:))
+    }
+}
+
+extension AclIndex.Entry {
+    fileprivate func applies(to operation: AclOperation, from host: Identifier) -> Bool {
+        guard rule.applies(operation) else { return false }
+        return rule.host == host || rule.host == AclBinding.wildcard
+            || network?.contains(host.text) == true
     }
 }
 

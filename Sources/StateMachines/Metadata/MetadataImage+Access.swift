@@ -8,6 +8,23 @@ extension MetadataImage {
             if let rule = AclBinding(record) { body(id, rule) }
         }
     }
+
+    /// Visits, in id order, at least the ACLs that match any of the filters. If each filter specifies a resource name
+    /// or a principal, the ACLs of other resources and principals are not visited.
+    public func forEachAcl(
+        possiblyMatching filters: [AclBindingFilter], _ body: (UUID, AclBinding) -> Void
+    ) {
+        guard let candidates = aclIndex.candidates(for: filters) else { return forEachAcl(body) }
+        for entry in candidates { body(entry.id, entry.rule) }
+    }
+
+    /// Returns true if the image has an ACL that equals `rule`.
+    public func hasAcl(_ rule: AclBinding) -> Bool {
+        aclIndex.entries(of: rule.principal, in: .init(of: rule)).contains { $0.rule == rule }
+    }
+
+    /// The number of ACLs that `forEachAcl` visits.
+    public var aclCount: Int { aclIndex.count }
 }
 
 extension MetadataRecord {

@@ -53,6 +53,7 @@ extension MetadataImage {
         }
         topics[id] = TopicImage(name: record.name, id: id)
         topicIDs[record.name] = id
+        collidableNames.set(record.name, exists: true)
         return .topicCreated(id)
     }
 
@@ -62,9 +63,11 @@ extension MetadataImage {
         let key = PartitionKey(TopicID(record.topicID), record.partitionID)
         guard key.partition >= 0 else { throw .invalidPartitionNumber(key) }
         let partition = try PartitionImage(record, key: key)
-        guard topics.modify(key.topicID, { $0.partitions[key.partition] = partition }) != nil else {
-            throw .unknownTopic(key.topicID)
+        let replaced = topics.modify(key.topicID) {
+            $0.partitions.set(partition, for: key.partition)
         }
+        guard let replaced else { throw .unknownTopic(key.topicID) }
+        partitionCounts.replace(replaced, with: partition)
         return .partition(key)
     }
 
@@ -72,13 +75,19 @@ extension MetadataImage {
         _ record: PartitionChangeRecord
     ) throws(MetadataReplayError) -> MetadataChange {
         let key = PartitionKey(TopicID(record.topicID), record.partitionID)
+        var counts = partitionCounts
         let found = try topics.modify(key.topicID) { (topic) throws(MetadataReplayError) -> Bool in
-            try topic.partitions.modify(key.partition) { (partition) throws(MetadataReplayError) in
+            let merged: Void? = try topic.partitions.modify(key.partition) {
+                (partition) throws(MetadataReplayError) in
+                counts.replace(partition, with: nil)
                 try partition.merge(record, key: key)
-            } != nil
+                counts.replace(nil, with: partition)
+            }
+            return merged != nil
         }
         guard let found else { throw .unknownTopic(key.topicID) }
         guard found else { throw .unknownPartition(key) }
+        partitionCounts = counts
         return .partition(key)
     }
 
@@ -88,6 +97,8 @@ extension MetadataImage {
         let id = TopicID(record.topicID)
         guard let topic = topics.remove(id) else { throw .unknownTopic(id) }
         topicIDs.remove(topic.name)
+        collidableNames.set(topic.name, exists: false)
+        for (_, partition) in topic.partitions { partitionCounts.replace(partition, with: nil) }
         configs.remove(ConfigResource(.topic, topic.name))
         return .topicDeleted(topic)
     }

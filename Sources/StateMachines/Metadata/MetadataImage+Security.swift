@@ -7,10 +7,12 @@ extension MetadataImage {
     mutating func applySecurity(_ record: MetadataRecord) -> MetadataChange {
         switch record {
         case .accessControlEntry(let record):
+            removeAcl(record.id)
             accessControl[record.id] = record
+            if let rule = AclBinding(record) { aclIndex.insert(rule, id: record.id) }
             return .accessControl
         case .removeAccessControlEntry(let record):
-            accessControl.remove(record.id)
+            removeAcl(record.id)
             return .accessControl
         case .userScramCredential(let record):
             let key = ScramCredentialKey(user: record.name, mechanism: record.mechanism)
@@ -29,6 +31,11 @@ extension MetadataImage {
             return .delegationTokens
         default: preconditionFailure("expected an ACL, SCRAM, quota or delegation token record")
         }
+    }
+
+    private mutating func removeAcl(_ id: UUID) {
+        guard let rule = accessControl.remove(id).flatMap({ AclBinding($0) }) else { return }
+        aclIndex.remove(rule, id: id)
     }
 
     private mutating func apply(_ record: ClientQuotaRecord) -> MetadataChange {

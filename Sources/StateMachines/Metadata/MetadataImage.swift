@@ -27,6 +27,10 @@ public struct MetadataImage: Equatable, Sendable {
         var quotas = PersistentMap<QuotaEntity, PersistentMap<String, Double>>()
         var delegationTokens = PersistentMap<Identifier, DelegationTokenRecord>()
         var position = MetadataPosition.start
+        // The following values are derived from the maps. `apply` updates them with each record.
+        var aclIndex = AclIndex()
+        var collidableNames = TopicNameCollisionIndex()
+        var partitionCounts = PartitionCounts()
     }
 
     /// Creates an empty image.
@@ -83,6 +87,18 @@ public struct MetadataImage: Equatable, Sendable {
     public internal(set) var delegationTokens: PersistentMap<Identifier, DelegationTokenRecord> {
         get { tables[0].delegationTokens }
         _modify { yield &tables[0].delegationTokens }
+    }
+    var aclIndex: AclIndex {
+        get { tables[0].aclIndex }
+        _modify { yield &tables[0].aclIndex }
+    }
+    var collidableNames: TopicNameCollisionIndex {
+        get { tables[0].collidableNames }
+        _modify { yield &tables[0].collidableNames }
+    }
+    public internal(set) var partitionCounts: PartitionCounts {
+        get { tables[0].partitionCounts }
+        _modify { yield &tables[0].partitionCounts }
     }
     /// The position up to which the log has been applied.
     public internal(set) var position: MetadataPosition {

@@ -24,4 +24,7 @@ public struct PersistentSet<Element: OrderedKey>: Sendable, Equatable {
 
     /// All elements, ascending.
     public var elements: [Element] { map.keys }
+
+    /// All elements, ascending, for a caller that may stop early.
+    var lazyElements: some Sequence<Element> { map.lazy.map(\.key) }
 }

@@ -7,10 +7,6 @@ internal import Telemetry
 
 /// The metrics of an active or standby controller. Only the metadata loop updates them.
 final class ControllerMetrics {
-    /// The minimum interval between updates of the broker and partition counts, each of which iterates over all
-    /// partitions.
-    static let countInterval = Duration.seconds(1)
-
     private let loop: any EventLoop
     private let isActive: Gauge
     private let activeBrokers: Gauge
@@ -29,7 +25,6 @@ final class ControllerMetrics {
     private let started: Gauge
     private let timedOut: Gauge
     private let unclean: Counter
-    private var image: MetadataImage?
 
     init(_ registry: Metrics, loop: any EventLoop) {
         self.loop = loop
@@ -70,7 +65,7 @@ final class ControllerMetrics {
         applied.set(controller.image.position.lastOffset.rawValue)
     }
 
-    /// Updates the metrics after a batch is committed, and schedules a recount of brokers and partitions.
+    /// Updates the metrics after a batch is committed.
     func committed(_ records: [MetadataRecord], _ controller: Controller) {
         let position = controller.committedImage.position
         committed.set(position.lastOffset.rawValue)
@@ -78,34 +73,20 @@ final class ControllerMetrics {
         timestamp.set(position.timestamp.rawValue)
         let age = (loop.wallTime - position.timestamp).inMilliseconds
         lag.set(controller.isActive ? 0 : max(age, 0))
-        guard !records.isEmpty else { return }
-        let isFirst = image == nil
-        image = controller.committedImage
-        guard isFirst else { return }
-        loop.scheduleTimer(at: loop.now + Self.countInterval) { [weak self] in self?.count() }
+        if !records.isEmpty { count(controller.committedImage) }
     }
 
-    private func count() {
-        guard let image else { return }
-        self.image = nil
+    private func count(_ image: MetadataImage) {
         var active: Int64 = 0
         var fenced: Int64 = 0
         for broker in image.allBrokers {
             if broker.isFenced { fenced += 1 } else { active += 1 }
         }
-        var all: Int64 = 0
-        var leaderless: Int64 = 0
-        var unpreferred: Int64 = 0
-        image.forEachPartition { _, _, partition in
-            all += 1
-            if partition.leader == nil { leaderless += 1 }
-            if partition.leader != partition.preferredLeader { unpreferred += 1 }
-        }
         activeBrokers.set(active)
         fencedBrokers.set(fenced)
         topics.set(Int64(image.topicCount))
-        partitions.set(all)
-        offline.set(leaderless)
-        imbalance.set(unpreferred)
+        partitions.set(Int64(image.partitionCounts.all))
+        offline.set(Int64(image.partitionCounts.leaderless))
+        imbalance.set(Int64(image.partitionCounts.withoutPreferredLeader))
     }
 }

@@ -65,9 +65,7 @@ struct PartitionMemoryCheck {
         guard !budgets.isEmpty else { return }
         restoringPartitions = image.restoringTopics.flatMap { $0.layout()?.partitions ?? [] }
             .map { $0.replicas.map { BrokerID($0) } }
-        var partitionCount = restoringPartitions.count
-        image.forEachTopic { partitionCount += $0.partitionCount }
-        existingPartitions = partitionCount
+        existingPartitions = restoringPartitions.count + image.partitionCounts.all
     }
 
     /// Returns true if one entry of the request may add `partitions`, and charges them to the memory budgets and to

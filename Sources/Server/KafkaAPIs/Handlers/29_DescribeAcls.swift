@@ -36,7 +36,7 @@ enum DescribeAclsHandler {
     ) -> DescribeAclsResponse {
         typealias Resource = DescribeAclsResponse.DescribeAclsResource
         var resources: [AclBinding.ResourcePattern: Resource] = [:]
-        image.forEachAcl { _, rule in
+        image.forEachAcl(possiblyMatching: [filter]) { _, rule in
             guard filter.matches(rule) else { return }
             let empty = Resource(
                 resourceType: rule.kind.rawValue, resourceName: rule.name,

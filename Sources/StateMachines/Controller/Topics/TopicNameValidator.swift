@@ -31,14 +31,4 @@ public enum TopicNameValidator {
         default: false
         }
     }
-
-    /// Returns whether the name could collide with another in metric names, where `.` is written as `_`.
-    static func mayCollide(_ name: Identifier) -> Bool {
-        name.utf8.contains { $0 == UInt8(ascii: ".") || $0 == UInt8(ascii: "_") }
-    }
-
-    /// Returns the name with `.` replaced by `_`, so that colliding names compare equal.
-    static func normalized(_ name: Identifier) -> [UInt8] {
-        name.utf8.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "_") : $0 }
-    }
 }
