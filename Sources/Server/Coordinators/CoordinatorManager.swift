@@ -110,7 +110,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         if !changed.isEmpty {
             let ids = Dictionary(deleted.map { ($0.value, $0.key) }) { first, _ in first }
             for coordinator in coordinatorsInOrder {
-                coordinator.updateRetainedOffsets(deleted: ids)
+                coordinator.updateRetainedOffsets(changed: changed, deleted: ids)
             }
             for coordinator in transactions.inOrder { coordinator.abortTransactions(in: changed) }
         }

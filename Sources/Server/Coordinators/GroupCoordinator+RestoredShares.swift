@@ -28,11 +28,14 @@ extension GroupCoordinator {
 
     /// Makes the share groups forget the topics that are no longer retained, and copies their delivery state to the
     /// topics that were undeleted with a new ID. A topic that keeps its ID finds its share state unchanged.
-    func updateRetainedShareOffsets() {
+    ///
+    /// - Parameter changed: The deleted topics whose state has changed, or nil to examine all topics.
+    func updateRetainedShareOffsets(changed: [TopicID]? = nil) {
         guard rejection == nil, !isCopyingShareOffsets else { return }
         let image = context.image
         var copies: [(group: Identifier, partitions: [PartitionKey], target: TopicImage)] = []
-        for (group, partitions) in stateMachine.sharePartitionsOfDeletedTopics(in: image) {
+        let affected = stateMachine.sharePartitionsOfDeletedTopics(in: image, changed: changed)
+        for (group, partitions) in affected {
             for (id, indexes) in partitions.sortedByTopic {
                 guard let deleted = image.deletedTopic(id) else {
                     handle { $0.forget(id, inShare: group, now: $1, time: $2) }

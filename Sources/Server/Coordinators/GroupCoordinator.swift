@@ -88,17 +88,19 @@ package final class GroupCoordinator: Coordinator {
 
     /// Retains the offsets of deleted topics, and restores the offsets of undeleted topics.
     ///
-    /// - Parameter deleted: The IDs of the topics that the latest metadata update has deleted, by name.
-    func updateRetainedOffsets(deleted: [Identifier: TopicID] = [:]) {
+    /// - Parameters:
+    ///   - changed: The deleted topics whose state the latest metadata update has changed, or nil for all topics.
+    ///   - deleted: The IDs of the topics that the latest metadata update has deleted, by name.
+    func updateRetainedOffsets(changed: [TopicID]? = nil, deleted: [Identifier: TopicID] = [:]) {
         let image = context.image
         handle { stateMachine, now, time in
             stateMachine.retainOffsets(
-                ofDeletedTopicsIn: image, deleted: deleted, now: now, time: time)
+                ofDeletedTopicsIn: image, changed: changed, deleted: deleted, now: now, time: time)
         }
         handle { stateMachine, now, time in
             stateMachine.restoreOffsets(in: image, now: now, time: time)
         }
-        updateRetainedShareOffsets()
+        updateRetainedShareOffsets(changed: changed)
     }
 
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.

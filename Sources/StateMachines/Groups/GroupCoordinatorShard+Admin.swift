@@ -6,8 +6,7 @@ public import Model
 extension GroupCoordinatorShard {
     /// Returns true if a group of any type, or any offset, exists under this group ID.
     public func exists(_ group: Identifier) -> Bool {
-        classic[group] != nil || consumers.has(group) || shares.has(group) || streams.has(group)
-            || offsets.has(group) || emptySimpleGroups.contains(group)
+        hasGroupType(group) || offsets.has(group) || emptySimpleGroups.contains(group)
     }
 
     /// Keeps a simple group in existence although it has no offsets, unless `groupsMax` such groups exist.
@@ -71,14 +70,15 @@ extension GroupCoordinatorShard {
                 type: GroupListing.classicType)
         }
         for group in emptySimpleGroups.subtracting(unlistedGroups).union(offsets.groupIDs)
-        where isSimple(group) {
+        where !hasGroupType(group) {
             found.append(
                 GroupListing(
                     id: group, protocolType: "", state: ClassicGroup.Phase.empty.name,
                     type: GroupListing.classicType))
         }
         found += consumers.listing + shares.listing + streams.listing
-        return found.sorted { $0.id < $1.id }
+        // Sorting the indices is cheaper than moving the listings.
+        return found.indices.sorted { found[$0].id < found[$1].id }.map { found[$0] }
     }
 
     /// Describes a classic group for DescribeGroups. Returns nil if no classic group has this ID.
@@ -88,19 +88,18 @@ extension GroupCoordinatorShard {
         return DescribedClassicGroup(ClassicGroup(id: group))
     }
 
-    func isSimple(_ group: Identifier) -> Bool {
-        exists(group) && classic[group] == nil && !consumers.has(group) && !streams.has(group)
-            && !shares.has(group)
+    func isSimple(_ group: Identifier) -> Bool { exists(group) && !hasGroupType(group) }
+
+    /// Returns true if the group is a classic, consumer, share or streams group, and not only a set of offsets.
+    private func hasGroupType(_ group: Identifier) -> Bool {
+        classic[group] != nil || consumers.has(group) || shares.has(group) || streams.has(group)
     }
 
     /// The number of groups by type and state, and the number of committed offsets, for metrics.
     public var groupCounts: GroupCounts {
-        var groupCounts = GroupCounts(offsets: offsets.count)
-        for group in classic.values { groupCounts.classic[group.phase.name, default: 0] += 1 }
-        groupCounts.consumer = consumers.states
-        groupCounts.share = shares.states
-        groupCounts.streams = streams.states
-        return groupCounts
+        GroupCounts(
+            classic: classicCensus.counts, consumer: consumers.census.counts,
+            share: shares.census.counts, streams: streams.census.counts, offsets: offsets.count)
     }
 }
 

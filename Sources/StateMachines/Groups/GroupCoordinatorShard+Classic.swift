@@ -38,6 +38,7 @@ extension GroupCoordinatorShard {
                 // As in Kafka, a new group survives a failover before its first rebalance has completed.
                 if !shard.isSimple(group.id) { context.write([group.record(context)]) }
                 shard.classic[group.id] = group
+                context.changedClassicGroups.append(group.id)
             }
             shard.classic[request.groupID]?.join(request, ticket, &context)
         }

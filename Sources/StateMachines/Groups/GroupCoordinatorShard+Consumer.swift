@@ -252,7 +252,7 @@ extension GroupCoordinatorShard {
         return handle(now, time) { shard, context in
             shard.shares.topicsChanged(topics)
             shard.streams.topicsChanged(topics)
-            for id in shard.consumers.ids {
+            for id in topics.map(shard.consumers.ids(affectedBy:)) ?? shard.consumers.ids {
                 // A newly created topic may match a regex subscription.
                 if shard.consumers.groups[id]?.hasPatterns == true { shard.resolve(id, &context) }
                 guard let group = shard.consumers.groups[id], !group.members.isEmpty,

@@ -20,14 +20,17 @@ extension GroupCoordinatorShard {
     /// Replaces the committed offsets of retained deleted topics with retained offsets. Call this before
     /// `topicsDeleted`, which removes the remaining offsets of deleted topics.
     ///
-    /// - Parameter deleted: The IDs of the topics that were deleted just now, by name. They identify the offsets that
-    ///   an older broker committed without a topic ID.
+    /// - Parameters:
+    ///   - changed: The deleted topics whose state has changed, or nil to examine the offsets of all topics.
+    ///   - deleted: The IDs of the topics that were deleted just now, by name. They identify the offsets that an older
+    ///     broker committed without a topic ID.
     public mutating func retainOffsets(
-        ofDeletedTopicsIn image: MetadataImage, deleted: [Identifier: TopicID], now: Instant,
-        time: Timestamp
+        ofDeletedTopicsIn image: MetadataImage, changed: [TopicID]? = nil,
+        deleted: [Identifier: TopicID], now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
-            shard.retainOffsets(ofDeletedTopicsIn: image, deleted: deleted, &context)
+            shard.retainOffsets(
+                ofDeletedTopicsIn: image, changed: changed, deleted: deleted, &context)
         }
     }
 
@@ -51,7 +54,7 @@ extension GroupCoordinatorShard {
     /// according to the latest metadata image.
     mutating func retryRetainedOffsets(_ context: inout GroupEventContext) {
         isRetryOfRetainedOffsetsScheduled = false
-        retainOffsets(ofDeletedTopicsIn: image, deleted: [:], &context)
+        retainOffsets(ofDeletedTopicsIn: image, changed: nil, deleted: [:], &context)
         // `restoreOffsets` must see the records that `retainOffsets` has just produced, but the driver has not appended
         // these records yet. The restoration therefore waits for the next retry.
         if context.hasWritten {
@@ -62,8 +65,8 @@ extension GroupCoordinatorShard {
     }
 
     private func retainOffsets(
-        ofDeletedTopicsIn image: MetadataImage, deleted: [Identifier: TopicID],
-        _ context: inout GroupEventContext
+        ofDeletedTopicsIn image: MetadataImage, changed: [TopicID]?,
+        deleted: [Identifier: TopicID], _ context: inout GroupEventContext
     ) {
         // A retained offset has a record type of its own, on which an older Kafka release would fail after a rollback.
         guard image.hasDeletedTopics, image.metadataVersion.hasExtensibleCoordinatorRecords else {
@@ -75,12 +78,8 @@ extension GroupCoordinatorShard {
             else { return nil }
             return image.deletedTopic(id)?.id
         }
-        let affected = offsets.groups.filter { _, topics in
-            topics.contains { name, partitions in
-                partitions.values.contains { retainedTopic(of: $0, in: name) != nil }
-            }
-        }
-        for group in affected.keys.sorted() {
+        let names = changed?.compactMap { image.deletedTopic($0)?.name } ?? offsets.byTopic.topics
+        for group in offsets.byTopic.groups(using: names) {
             var moves: [[GroupRecord]] = []
             for (key, offset) in offsets.entries(of: group) {
                 guard let id = retainedTopic(of: offset, in: key.topic) else { continue }

@@ -27,7 +27,7 @@ extension GroupCoordinatorShard {
 
     /// Returns the groups that have a committed offset in a topic, in ascending order.
     public func groups(withOffsetsIn topic: Identifier) -> [Identifier] {
-        offsets.groups.filter { $0.value[topic] != nil }.keys.sorted()
+        offsets.byTopic.groups(using: [topic])
     }
 
     /// Returns true if the group currently rejects offset commits from clients that are not members.
@@ -182,11 +182,11 @@ extension GroupCoordinatorShard {
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
             // Share groups keep their state in the `retained` topics, which can be undeleted.
+            let purged = Set(topics.keys).subtracting(retained)
             shard.removeShareStateMetadata(
-                of: Set(topics.keys).subtracting(retained), from: shard.shares.groups.keys.sorted(),
-                &context)
+                of: purged, from: shard.shares.byStateTopic.groups(using: purged), &context)
             let removed = Set(topics.values)
-            for group in shard.offsets.groupIDs {
+            for group in shard.offsets.groupIDs(withOffsetsIn: removed) {
                 shard.write(shard.offsets.tombstones(of: group, topics: removed), &context)
             }
         }
@@ -195,7 +195,7 @@ extension GroupCoordinatorShard {
     /// Deletes expired offsets (KIP-211, KIP-496), and empty groups that have no offsets left. An offset does not
     /// expire while an open transaction has a pending commit for its partition.
     mutating func expireOffsets(_ context: inout GroupEventContext) {
-        let groups = Set(offsets.groupIDs).union(classic.keys).union(consumers.ids)
+        let groups = offsets.groupIDs.union(classic.keys).union(consumers.ids)
         for group in groups.union(streams.ids).union(emptySimpleGroups).sorted() {
             var records: [GroupRecord] = []
             var hasRemainingOffsets = offsets.isPending(group)

@@ -18,9 +18,7 @@ extension GroupCoordinatorShard {
 
     /// Asks the driver to resolve the regex subscriptions of all groups.
     mutating func resolveAll(_ context: inout GroupEventContext) {
-        for id in consumers.ids where consumers.groups[id]?.hasPatterns == true {
-            resolve(id, &context)
-        }
+        for id in consumers.idsWithPatterns { resolve(id, &context) }
     }
 
     /// Returns a group's regex subscriptions that must be matched against topic names, each with the hosts of its

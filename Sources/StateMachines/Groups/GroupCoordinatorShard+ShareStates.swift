@@ -163,13 +163,18 @@ extension GroupCoordinatorShard {
 
     /// Returns the initialized partitions of the topics that `image` lacks, for each share group that has any. A group
     /// keeps these partitions while their topic can be undeleted.
-    public func sharePartitionsOfDeletedTopics(in image: MetadataImage)
+    ///
+    /// - Parameter changed: The deleted topics whose state has changed, or nil to examine all topics.
+    public func sharePartitionsOfDeletedTopics(in image: MetadataImage, changed: [TopicID]?)
         -> [(group: Identifier, partitions: PartitionSet)]
     {
-        shares.groups.compactMap { id, group -> (group: Identifier, partitions: PartitionSet)? in
-            let partitions = group.states.initialized.inTopics { image.topic($0) == nil }
-            return partitions.isEmpty ? nil : (id, partitions)
-        }.sorted { $0.group < $1.group }
+        let index = shares.byStateTopic
+        return index.groups(using: changed ?? index.topics).compactMap { id in
+            let partitions = shares.groups[id]?.states.initialized.inTopics {
+                image.topic($0) == nil
+            }
+            return partitions.flatMap { $0.isEmpty ? nil : (group: id, partitions: $0) }
+        }
     }
 
     /// Removes a deleted topic from the state partition metadata of one share group.

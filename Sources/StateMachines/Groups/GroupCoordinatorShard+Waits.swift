@@ -19,27 +19,21 @@ extension GroupCoordinatorShard {
     public func coordinatorWaits(now: Instant, time: Timestamp) -> [CoordinatorWait] {
         let context = GroupEventContext(now: now, time: time, settings: settings, random: random)
         var waits: [CoordinatorWait] = []
-        for group in classic.values
-        where group.phase.isPreparing && !group.members.isEmpty && group.allHaveJoined {
+        for group in classicCensus.assigning.compactMap({ classic[$0] })
+        where !group.members.isEmpty && group.allHaveJoined {
             waits.append(CoordinatorWait(group: group.id, kind: .classic, epoch: group.generation))
         }
-        for group in consumers.groups.values
-        where group.epoch > group.targetEpoch && !group.members.isEmpty
-            && group.timeUntilNextAssignment(image, context) > .zero
-        {
+        for group in consumers.assigning
+        where group.timeUntilNextAssignment(image, context) > .zero {
             waits.append(
                 CoordinatorWait(group: group.id, kind: .consumer, epoch: group.targetEpoch))
         }
-        for group in shares.groups.values
-        where group.epoch > group.targetEpoch && !group.members.isEmpty
-            && group.timeUntilNextAssignment(image, context) > .zero
-        {
+        for group in shares.assigning
+        where group.timeUntilNextAssignment(image, context) > .zero {
             waits.append(CoordinatorWait(group: group.id, kind: .share, epoch: group.targetEpoch))
         }
-        for group in streams.groups.values
-        where group.epoch > group.targetEpoch && !group.members.isEmpty
-            && timeUntilNextAssignment(of: group, context) > .zero
-        {
+        for group in streams.assigning
+        where timeUntilNextAssignment(of: group, context) > .zero {
             waits.append(CoordinatorWait(group: group.id, kind: .streams, epoch: group.targetEpoch))
         }
         return waits

@@ -18,6 +18,7 @@ public struct GroupCoordinatorShard: Sendable {
 
     public var settings: GroupSettings
     var classic: [Identifier: ClassicGroup] = [:]
+    private(set) var classicCensus = GroupCensus()
     var consumers = ConsumerGroups()
     var shares = ShareGroups()
     var streams = StreamsGroups()
@@ -52,6 +53,7 @@ public struct GroupCoordinatorShard: Sendable {
         switch record {
         case .classicGroup(let key, let value):
             classic[key.group] = value.map { ClassicGroup(key, $0) }
+            recountClassicGroup(key.group)
             emptySimpleGroups.remove(key.group)
         default: replay(record, in: transaction)
         }
@@ -92,6 +94,7 @@ public struct GroupCoordinatorShard: Sendable {
             // was downgraded from a consumer group.
             if value == nil || classic[key.group] == nil {
                 classic[key.group] = value.map { ClassicGroup(key, $0) }
+                recountClassicGroup(key.group)
             }
         case .consumerTopics:
             break
@@ -101,6 +104,11 @@ public struct GroupCoordinatorShard: Sendable {
         case .share(let record): shares.replay(record)
         case .streams(let record): streams.replay(record)
         }
+    }
+
+    private mutating func recountClassicGroup(_ id: Identifier) {
+        let phase = classic[id]?.phase
+        classicCensus.update(id, state: phase?.name, isAssigning: phase?.isPreparing == true)
     }
 
     /// Finishes loading: starts member sessions and the timers for offset expiration and regex refresh.
@@ -219,6 +227,7 @@ public struct GroupCoordinatorShard: Sendable {
         var context = GroupEventContext(now: now, time: time, settings: settings, random: random)
         body(&self, &context)
         random = context.random
+        for id in context.changedClassicGroups { recountClassicGroup(id) }
         for (due, subject) in context.timers { deadlines.add(subject, at: due) }
         for case .rebalanced(let group, let rebalance) in context.effects {
             histories[group, default: RebalanceHistory()].add(rebalance)

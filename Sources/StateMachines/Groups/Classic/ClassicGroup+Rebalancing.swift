@@ -32,7 +32,7 @@ extension ClassicGroup {
         pendingSyncs = []
         syncDeadline = nil
         if rebalance == nil { rebalance = OngoingRebalance(cause, memberID, context) }
-        transitionTo(.preparing(isInitial: wasEmpty), context)
+        transitionTo(.preparing(isInitial: wasEmpty), &context)
         if wasEmpty {
             // Members of a new application start one by one. The delay lets one rebalance cover them all (KIP-134).
             let delay = context.settings.initialDelay
@@ -79,7 +79,7 @@ extension ClassicGroup {
         }
         guard members.isEmpty || electLeader() else {
             // Only static members that have not rejoined remain. Wait until they rejoin or their sessions expire.
-            transitionTo(.preparing(isInitial: false), context)
+            transitionTo(.preparing(isInitial: false), &context)
             waitForJoins(max(maxRebalanceTimeout, Self.joinRetryMin), &context)
             return
         }
@@ -100,14 +100,14 @@ extension ClassicGroup {
         guard !members.isEmpty else {
             protocolName = nil
             subscribedTopics = nil
-            transitionTo(.empty, context)
+            transitionTo(.empty, &context)
             finishRebalance(&context)
             context.write([record(context)])
             return
         }
         protocolName = selectProtocol()
         subscribedTopics = computeSubscribedTopics()
-        transitionTo(.completing, context)
+        transitionTo(.completing, &context)
         var afterRecord: [PendingGroupReply] = []
         for member in sortedMembers {
             guard case .join(let ticket) = member.wait else {
@@ -205,7 +205,7 @@ extension ClassicGroup {
     mutating func assignmentStored(generation stored: Int32, _ context: inout GroupEventContext) {
         defer { assertInvariants() }
         guard phase == .completing, stored == generation else { return }
-        transitionTo(.stable, context)
+        transitionTo(.stable, &context)
         for member in sortedMembers {
             guard case .sync(let ticket) = member.wait else { continue }
             members[member.id]?.wait = .nothing

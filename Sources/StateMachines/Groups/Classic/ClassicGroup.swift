@@ -225,8 +225,9 @@ struct ClassicGroup: Sendable {
         }
     }
 
-    mutating func transitionTo(_ phase: Phase, _ context: GroupEventContext) {
+    mutating func transitionTo(_ phase: Phase, _ context: inout GroupEventContext) {
         self.phase = phase
+        context.changedClassicGroups.append(id)
         stateTime = context.time
     }
 

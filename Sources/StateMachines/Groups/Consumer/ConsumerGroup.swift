@@ -35,7 +35,7 @@ struct ConsumerGroup: ReconcilingGroup {
     var epoch: Int32 = 1
     /// The hash of the subscribed topics' metadata at this epoch.
     var metadataHash: Int64 = 0
-    var members = PersistentMap<Identifier, ConsumerMember>()
+    private(set) var members = PersistentMap<Identifier, ConsumerMember>()
     var staticMembers = PersistentMap<Identifier, Identifier>()
     var targetEpoch: Int32 = 1
     /// The time at which the target assignment was computed.
@@ -45,7 +45,10 @@ struct ConsumerGroup: ReconcilingGroup {
     /// The member that owns each partition, including partitions pending revocation.
     private(set) var owners = PersistentMap<PartitionKey, Identifier>()
     /// The number of members that subscribe to each topic by name.
-    private(set) var subscribers: [Identifier: Int] = [:]
+    private(set) var subscribers = MemberCounts<Identifier>()
+    /// The number of members that subscribe to each regex.
+    private(set) var patternSubscribers = MemberCounts<Identifier>()
+    private(set) var settledEpochs = MemberCounts<Int32>()
     /// The number of members that use the classic protocol.
     private(set) var classicCount = 0
 
@@ -58,13 +61,12 @@ struct ConsumerGroup: ReconcilingGroup {
         if members.isEmpty { return "Empty" }
         if epoch > targetEpoch { return "Assigning" }
         // As in Kafka, a group is not stable while a static member is away.
-        let isStable = members.allSatisfy { isReconciled($0.value) && !$0.value.hasLeftTemporarily }
-        return isStable ? "Stable" : "Reconciling"
+        return settledEpochs[targetEpoch] == members.count ? "Stable" : "Reconciling"
     }
 
     /// True if no member that is present has to change its assignment.
     var isRebalanced: Bool {
-        members.isEmpty || epoch <= targetEpoch && members.allSatisfy { isReconciled($0.value) }
+        members.isEmpty || epoch <= targetEpoch && areAllReconciled
     }
 
     /// Returns true if a heartbeat can skip reconciliation, because its sender is stable at the current group epoch.
@@ -85,9 +87,7 @@ struct ConsumerGroup: ReconcilingGroup {
     func owner(of key: PartitionKey) -> Identifier? { owners[key] }
 
     /// Whether any member has a regex subscription.
-    var hasPatterns: Bool {
-        !patterns.isEmpty || members.contains { $0.value.pattern != nil }
-    }
+    var hasPatterns: Bool { !patterns.isEmpty || !patternSubscribers.isEmpty }
 
     /// Returns the sorted topics that a member subscribes to, by name or by regex.
     func topics(of member: ConsumerMember) -> [Identifier] {
@@ -99,20 +99,18 @@ struct ConsumerGroup: ReconcilingGroup {
 
     /// The sorted names of the topics that any member subscribes to.
     var subscribedTopics: [Identifier] {
-        var topics = Set(subscribers.keys)
-        for (_, member) in members {
-            if let pattern = member.pattern, let resolved = patterns[pattern] {
-                topics.formUnion(resolved.topics)
-            }
+        var topics = subscribers.values
+        for (pattern, resolved) in patterns where patternSubscribers[pattern] > 0 {
+            topics.formUnion(resolved.topics)
         }
         return topics.sorted()
     }
 
     func isSubscribed(to topic: Identifier) -> Bool {
-        if subscribers[topic] != nil { return true }
-        return members.contains { _, member in
-            member.pattern.flatMap { patterns[$0] }?.topics.contains(topic) == true
-        }
+        subscribers[topic] > 0
+            || patterns.contains {
+                patternSubscribers[$0.key] > 0 && $0.value.topics.contains(topic)
+            }
     }
 
     // MARK: Replay
@@ -146,17 +144,12 @@ struct ConsumerGroup: ReconcilingGroup {
     /// Replays a member metadata record, which creates, updates or (if nil) removes the member.
     mutating func replayMember(_ memberID: Identifier, _ value: ConsumerGroupMemberMetadataValue?) {
         let before = members[memberID]
-        if before?.classic != nil { classicCount -= 1 }
-        for topic in before?.topics ?? [] {
-            let count = (subscribers[topic] ?? 0) - 1
-            subscribers[topic] = count > 0 ? count : nil
-        }
         if let instance = before?.instanceID, staticMembers[instance] == memberID {
             staticMembers[instance] = nil
         }
         guard let value else {
             if let before { release(before.assigned, before.revoking, of: memberID) }
-            members[memberID] = nil
+            store(nil, as: memberID)
             return
         }
         var member = before ?? ConsumerMember(id: memberID)
@@ -172,10 +165,8 @@ struct ConsumerGroup: ReconcilingGroup {
                 sessionTimeout: .milliseconds(max(stored.sessionTimeoutMs, 0)),
                 protocols: stored.supportedProtocols.map { ClassicProtocol($0.name, $0.metadata) })
         }
-        if member.classic != nil { classicCount += 1 }
-        for topic in member.topics { subscribers[topic, default: 0] += 1 }
         if let instance = member.instanceID { staticMembers[instance] = memberID }
-        members[memberID] = member
+        store(member, as: memberID)
     }
 
     /// Replays a member's current assignment record.
@@ -194,7 +185,18 @@ struct ConsumerGroup: ReconcilingGroup {
             consumerRecordCode: value?.state ?? 0, isRevoking: !member.revoking.isEmpty)
         member.assignmentEpochs = value?.assignmentEpochs ?? [:]
         for key in member.assigned.keys + member.revoking.keys { owners[key] = memberID }
-        members[memberID] = member
+        store(member, as: memberID)
+    }
+
+    /// Adds, replaces or removes a member, and updates the counts of the members.
+    private mutating func store(_ member: ConsumerMember?, as memberID: Identifier) {
+        let before =
+            if let member { members.set(member, for: memberID) } else { members.remove(memberID) }
+        if before?.classic != nil { classicCount -= 1 }
+        if member?.classic != nil { classicCount += 1 }
+        subscribers.replace(before?.topics ?? [], with: member?.topics ?? [])
+        patternSubscribers.replace(before?.pattern, with: member?.pattern)
+        settledEpochs.replace(before?.settledEpoch, with: member?.settledEpoch)
     }
 
     private mutating func release(

@@ -59,8 +59,7 @@ extension ConsumerGroupDraft {
     /// Adds tombstones for the resolved regular expressions that no member subscribes to any more.
     mutating func removeUnusedPatterns() {
         guard !group.patterns.isEmpty else { return }
-        let used = Set(group.members.values.compactMap(\.pattern))
-        for pattern in group.patterns.keys.sorted() where !used.contains(pattern) {
+        for pattern in group.patterns.keys.sorted() where group.patternSubscribers[pattern] == 0 {
             add(ConsumerGroupRecordFactory.regularExpressionRecord(group.id, pattern, nil))
         }
     }

@@ -4,7 +4,11 @@ internal import Model
 
 /// The consumer groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct ConsumerGroups: ModernGroupTable, Sendable {
-    var groups: [Identifier: ConsumerGroup] = [:]
+    private(set) var groups: [Identifier: ConsumerGroup] = [:]
+    private(set) var census = GroupCensus()
+    /// The groups that subscribe to each topic by name.
+    private var byTopic = TopicGroupIndex<Identifier>()
+    private var withPatterns: Set<Identifier> = []
     var sessions = MemberSessionTracker()
     private(set) var open = OngoingRebalances()
     /// The groups whose regex subscriptions are being resolved. The value is true if another resolution must follow.
@@ -15,6 +19,15 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
 
     func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         groups[group]?.isSubscribed(to: topic) ?? false
+    }
+
+    /// The groups that have regex subscriptions, in ascending order.
+    var idsWithPatterns: [Identifier] { withPatterns.sorted() }
+
+    /// Returns the groups that subscribe to any of `topics` by name or that have regex subscriptions, in ascending
+    /// order.
+    func ids(affectedBy topics: [Identifier]) -> [Identifier] {
+        withPatterns.union(byTopic.groups(using: topics)).sorted()
     }
 
     /// Starts tracking a group's rebalance. If one is already in progress, only a member timeout is noted in its
@@ -107,6 +120,20 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
 
     mutating func replay(_ record: GroupRecord) {
         let id = record.groupID
+        let subscribers = groups[id]?.subscribers
+        apply(record, to: id)
+        let group = groups[id]
+        census.update(id, to: group)
+        if group?.hasPatterns == true { withPatterns.insert(id) } else { withPatterns.remove(id) }
+        switch record {
+        case .consumerMember, .consumerGroup(_, nil):
+            byTopic.replace(
+                subscribers?.values ?? [], with: group?.subscribers.values ?? [], of: id)
+        default: break
+        }
+    }
+
+    private mutating func apply(_ record: GroupRecord, to id: Identifier) {
         switch record {
         case .consumerGroup(_, nil):
             groups[id] = nil

@@ -11,6 +11,8 @@ struct GroupEventContext {
     var random: PRNG
     private(set) var effects: [GroupEffect] = []
     private(set) var timers: [(due: Instant, subject: GroupTimer)] = []
+    /// The classic groups that the event has created, or whose phase it has changed.
+    var changedClassicGroups: [Identifier] = []
 
     mutating func reply(_ ticket: RequestTicket, _ reply: GroupReply) {
         effects.append(.reply(ticket, reply))

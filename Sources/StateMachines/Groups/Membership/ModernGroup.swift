@@ -10,6 +10,8 @@ protocol ModernGroup: Sendable {
     associatedtype Record
 
     var id: Identifier { get }
+    var epoch: Int32 { get }
+    var targetEpoch: Int32 { get }
     var members: PersistentMap<Identifier, Member> { get }
     /// Kafka's name for the group state, such as `Empty` or `Stable`.
     var state: String { get }
@@ -30,16 +32,14 @@ protocol ModernGroupTable {
     associatedtype Group: ModernGroup
 
     var groups: [Identifier: Group] { get }
+    var census: GroupCensus { get }
 }
 
 extension ModernGroupTable {
     var count: Int { groups.count }
     var ids: [Identifier] { groups.keys.sorted() }
-
-    /// The number of groups in each state.
-    var states: [String: Int] {
-        groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
-    }
+    /// The groups that have members and lack a target assignment for their epoch, in no particular order.
+    var assigning: [Group] { census.assigning.compactMap { groups[$0] } }
 
     func has(_ group: Identifier) -> Bool { groups[group] != nil }
     func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }

@@ -8,7 +8,8 @@ protocol ReconcilingGroup: ModernGroup where Member: ReconcilingMember {
 
     /// The member ID of each instance ID.
     var staticMembers: PersistentMap<Identifier, Identifier> { get }
-    var targetEpoch: Int32 { get }
+    /// The number of members by their `ReconcilingMember.settledEpoch`.
+    var settledEpochs: MemberCounts<Int32> { get }
     var target: PersistentMap<Identifier, Member.Assignment> { get }
 }
 
@@ -33,9 +34,9 @@ protocol MemberRecordFactory {
 }
 
 extension ReconcilingGroup {
-    /// Returns true if the member has reached its target assignment or is a static member that left temporarily.
-    func isReconciled(_ member: Member) -> Bool {
-        member.hasLeftTemporarily || (member.state == .stable && member.epoch == targetEpoch)
+    /// True if every member has reached its target assignment or is a static member that left temporarily.
+    var areAllReconciled: Bool {
+        settledEpochs[targetEpoch] + settledEpochs[MemberEpoch.temporaryLeave] == members.count
     }
 
     /// Returns true if any current member was in the group when the computation of `target` started.

@@ -66,6 +66,9 @@ protocol ReconcilingMember: Sendable {
 extension ReconcilingMember {
     var hasLeftTemporarily: Bool { epoch == MemberEpoch.temporaryLeave }
 
+    /// The member's epoch, or nil while the member revokes partitions or waits for partitions.
+    var settledEpoch: Int32? { state == .stable || hasLeftTemporarily ? epoch : nil }
+
     /// Returns a copy of this static member, marked as having left temporarily. The member keeps its assignment and has
     /// nothing to revoke.
     func afterTemporaryLeave() -> Self {

@@ -7,14 +7,24 @@ struct OffsetTable: Sendable {
     typealias Topics = [Identifier: Partitions]
 
     private(set) var groups: [Identifier: Topics] = [:]
+    /// The groups that have committed offsets in each topic.
+    private(set) var byTopic = TopicGroupIndex<Identifier>()
     private var pending = PendingOffsets()
     /// The number of committed offsets across all groups.
     private(set) var count = 0
     /// The number of offset records replayed so far. It provides `CommittedOffset.order`.
     private var replayed: UInt64 = 0
 
-    /// The sorted IDs of the groups that have committed or pending offsets.
-    var groupIDs: [Identifier] { Set(groups.keys).union(pending.groupIDs).sorted() }
+    /// The IDs of the groups that have committed or pending offsets.
+    var groupIDs: Set<Identifier> { Set(groups.keys).union(pending.groupIDs) }
+
+    /// Returns the sorted IDs of the groups that have committed or pending offsets in any of the topics.
+    func groupIDs(withOffsetsIn topics: Set<Identifier>) -> [Identifier] {
+        let inTransactions = pending.groupIDs.filter { group in
+            pending.topicPartitions(of: group).contains { topics.contains($0.topic) }
+        }
+        return Set(byTopic.groups(using: topics)).union(inTransactions).sorted()
+    }
 
     /// Returns true if the group has committed or pending offsets.
     func has(_ group: Identifier) -> Bool { groups[group] != nil || pending.has(group) }
@@ -98,7 +108,9 @@ struct OffsetTable: Sendable {
     ) {
         let before = groups[group, default: [:]][topicPartition.topic, default: [:]]
             .updateValue(offset, forKey: topicPartition.partition)
-        if before == nil { count += 1 }
+        guard before == nil else { return }
+        count += 1
+        byTopic.set(group, uses: topicPartition.topic, true)
     }
 
     private mutating func remove(_ key: OffsetCommitKey) {
@@ -106,7 +118,10 @@ struct OffsetTable: Sendable {
             return
         }
         count -= 1
-        if groups[key.group]?[key.topic]?.isEmpty == true { groups[key.group]?[key.topic] = nil }
+        if groups[key.group]?[key.topic]?.isEmpty == true {
+            groups[key.group]?[key.topic] = nil
+            byTopic.set(key.group, uses: key.topic, false)
+        }
         if groups[key.group]?.isEmpty == true { groups[key.group] = nil }
     }
 }

@@ -16,7 +16,9 @@ struct ShareGroup: ModernGroup {
     var epoch: Int32 = 0
     /// The hash of the subscribed topics' metadata at this epoch.
     var metadataHash: Int64 = 0
-    var members = PersistentMap<Identifier, ShareMember>()
+    private(set) var members = PersistentMap<Identifier, ShareMember>()
+    /// The number of members that subscribe to each topic.
+    private(set) var subscribers = MemberCounts<Identifier>()
     var targetEpoch: Int32 = 0
     /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
@@ -31,7 +33,7 @@ struct ShareGroup: ModernGroup {
     var state: String { members.isEmpty ? "Empty" : "Stable" }
 
     /// The sorted names of the topics that any member subscribes to.
-    var subscribedTopics: [Identifier] { Set(members.values.flatMap(\.topics)).sorted() }
+    var subscribedTopics: [Identifier] { subscribers.values.sorted() }
 
     /// True if the target assignment contains no partitions, so replacing it would disrupt no member.
     var hasEmptyTarget: Bool { target.allSatisfy { $0.value.isEmpty } }
@@ -99,8 +101,10 @@ struct ShareGroup: ModernGroup {
             epoch = value?.epoch ?? epoch
             metadataHash = value?.metadataHash ?? metadataHash
         case .member(let key, let value):
+            let before = members[key.memberID]
+            subscribers.replace(before?.topics ?? [], with: value?.subscribedTopicNames ?? [])
             members[key.memberID] = value.map { stored in
-                var member = members[key.memberID] ?? ShareMember(id: key.memberID)
+                var member = before ?? ShareMember(id: key.memberID)
                 member.rackID = stored.rackID
                 member.client = GroupClientInfo(id: stored.clientID, host: stored.clientHost)
                 member.topics = stored.subscribedTopicNames

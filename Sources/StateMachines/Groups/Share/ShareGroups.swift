@@ -5,6 +5,11 @@ internal import Model
 /// The share groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct ShareGroups: ModernGroupTable, Sendable {
     private(set) var groups: [Identifier: ShareGroup] = [:]
+    private(set) var census = GroupCensus()
+    /// The groups that subscribe to each topic.
+    private var byTopic = TopicGroupIndex<Identifier>()
+    /// The groups whose state partition metadata mentions each topic.
+    private(set) var byStateTopic = TopicGroupIndex<TopicID>()
     var sessions = MemberSessionTracker()
     /// The groups whose topics or share state may have changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
@@ -43,10 +48,7 @@ struct ShareGroups: ModernGroupTable, Sendable {
     /// Marks the groups that subscribe to any of `topics` as stale, or all groups if `topics` is nil. The next
     /// heartbeat of a stale group checks whether the group needs a new epoch.
     mutating func topicsChanged(_ topics: [Identifier]?) {
-        for (id, group) in groups
-        where topics.map({ group.subscribedTopics.contains(where: $0.contains) }) != false {
-            stale.insert(id)
-        }
+        stale.formUnion(topics.map { byTopic.groups(using: $0) } ?? Array(groups.keys))
     }
 
     mutating func markCurrent(_ group: Identifier) { stale.remove(group) }
@@ -110,6 +112,20 @@ struct ShareGroups: ModernGroupTable, Sendable {
 
     mutating func replay(_ record: ShareGroupRecord) {
         let id = record.groupID
+        let (subscribers, states) = (groups[id]?.subscribers, groups[id]?.states)
+        apply(record, to: id)
+        let group = groups[id]
+        census.update(id, to: group)
+        switch record {
+        case .member, .states, .group(_, nil):
+            byTopic.replace(
+                subscribers?.values ?? [], with: group?.subscribers.values ?? [], of: id)
+            byStateTopic.replace(states?.topics ?? [], with: group?.states.topics ?? [], of: id)
+        case .group, .target, .targetMember, .current: break
+        }
+    }
+
+    private mutating func apply(_ record: ShareGroupRecord, to id: Identifier) {
         switch record {
         case .group(_, nil):
             deleted.add(id, lastEpoch: groups[id]?.epoch ?? 0)

@@ -51,6 +51,11 @@ struct ShareStatePartitionMetadata: Equatable, Sendable {
 
     private func name(of topic: TopicID) -> Identifier { names[topic] ?? "<UNKNOWN>" }
 
+    /// The topics that this metadata mentions.
+    var topics: Set<TopicID> {
+        deleting.union(initializing.topics).union(initialized.topics).union(names.keys)
+    }
+
     /// All partitions that are initialized or initializing.
     var all: PartitionSet { initialized.union(initializing) }
 

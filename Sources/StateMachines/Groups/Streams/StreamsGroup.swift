@@ -42,7 +42,8 @@ struct StreamsGroup: ReconcilingGroup {
     private(set) var topology: StreamsGroupTopologyValue?
     /// The topology's source, repartition and changelog topics.
     private(set) var topics: Set<Identifier> = []
-    var members = PersistentMap<Identifier, StreamsMember>()
+    private(set) var members = PersistentMap<Identifier, StreamsMember>()
+    private(set) var settledEpochs = MemberCounts<Int32>()
     var staticMembers = PersistentMap<Identifier, Identifier>()
     var targetEpoch: Int32 = 0
     /// The time at which the target assignment was computed.
@@ -62,7 +63,7 @@ struct StreamsGroup: ReconcilingGroup {
         if members.isEmpty { return "Empty" }
         guard let topology, topology.epoch == validatedEpoch else { return "NotReady" }
         if epoch > targetEpoch { return "Assigning" }
-        return members.allSatisfy { isReconciled($0.value) } ? "Stable" : "Reconciling"
+        return areAllReconciled ? "Stable" : "Reconciling"
     }
 
     /// True if the target assignment contains no tasks, so replacing it would disrupt no member.
@@ -126,14 +127,14 @@ struct StreamsGroup: ReconcilingGroup {
                 release(before)
                 if before.endpoint != nil { endpointEpoch &+= 1 }
             }
-            members[memberID] = nil
+            store(nil, as: memberID)
             return
         }
         var member = before ?? StreamsMember(id: memberID)
         member.apply(value)
         if member.endpoint != before?.endpoint { endpointEpoch &+= 1 }
         if let instance = member.instanceID { staticMembers[instance] = memberID }
-        members[memberID] = member
+        store(member, as: memberID)
     }
 
     /// Replays a member's current assignment record.
@@ -153,6 +154,12 @@ struct StreamsGroup: ReconcilingGroup {
                 (holders[task] ?? []) + [TaskOwner(member: memberID, isActive: isActive)]
         }
         if member.endpoint != nil, member.assigned != before { endpointEpoch &+= 1 }
+        store(member, as: memberID)
+    }
+
+    /// Adds, replaces or removes a member, and updates the counts of the members.
+    private mutating func store(_ member: StreamsMember?, as memberID: Identifier) {
+        settledEpochs.replace(members[memberID]?.settledEpoch, with: member?.settledEpoch)
         members[memberID] = member
     }
 

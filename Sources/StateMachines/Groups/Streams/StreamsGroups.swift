@@ -5,6 +5,9 @@ internal import Model
 /// The streams groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct StreamsGroups: ModernGroupTable, Sendable {
     private(set) var groups: [Identifier: StreamsGroup] = [:]
+    private(set) var census = GroupCensus()
+    /// The groups whose topology uses each topic.
+    private var byTopic = TopicGroupIndex<Identifier>()
     var sessions = MemberSessionTracker()
     var open = OngoingRebalances()
     var inFlightTargets = InFlightTargetAssignments()
@@ -61,7 +64,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
 
     /// Discards the cached topologies that use any of `topics`, or all of them if `topics` is nil.
     mutating func topicsChanged(_ topics: [Identifier]?) {
-        for (id, group) in groups where topics?.contains(where: group.topics.contains) != false {
+        for id in topics.map({ byTopic.groups(using: $0) }) ?? Array(groups.keys) {
             configuredTopologies[id] = nil
         }
     }
@@ -175,6 +178,17 @@ struct StreamsGroups: ModernGroupTable, Sendable {
 
     mutating func replay(_ record: StreamsGroupRecord) {
         let id = record.groupID
+        let topics = groups[id]?.topics ?? []
+        apply(record, to: id)
+        let group = groups[id]
+        census.update(id, to: group)
+        switch record {
+        case .topology, .group(_, nil): byTopic.replace(topics, with: group?.topics ?? [], of: id)
+        case .group, .member, .target, .targetMember, .current: break
+        }
+    }
+
+    private mutating func apply(_ record: StreamsGroupRecord, to id: Identifier) {
         switch record {
         case .group(_, nil):
             groups[id] = nil

@@ -137,6 +137,7 @@ final class GroupCoordinatorFixture {
             case .warmupIsSlow(_, let warmup): slowWarmups.append(warmup)
             }
         }
+        checkCounts()
     }
 
     /// Commits all appended writes.
