@@ -218,7 +218,9 @@ public final class BrokerServer: Sendable {
                     quorum?.committedDurableEnd ?? .zero
                 }
             }
-            controlPlane.checkpointsRequested = { logMaintenance.take().requestCheckpoints() }
+            controlPlane.checkpointsRequested = {
+                logMaintenance.take().requestCheckpoints(for: $0)
+            }
             controlPlane.publisher.aclsLoaded = { socketServer.startControllerListeners(failed) }
             controlPlane.serving = {
                 do throws(StartError) {

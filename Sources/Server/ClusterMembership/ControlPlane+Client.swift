@@ -22,7 +22,7 @@ extension ControlPlane: ControlPlaneClient {
         channel.send(request, versions: 0...0, timeout: .seconds(5), completion: completion)
     }
 
-    package func requestCheckpoints() { checkpointsRequested?() }
+    package func requestCheckpoints(for reason: CheckpointReason) { checkpointsRequested?(reason) }
 
     package func fail(_ message: String) { failed?(message) }
 

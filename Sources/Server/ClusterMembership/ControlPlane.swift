@@ -66,7 +66,7 @@ package final class ControlPlane {
     private var finishShutdown: (() -> Void)?
     private var publishedKRaftVersion: Int16 = 0
     /// Called to request that the checkpoint files of the log directories be rewritten soon.
-    package var checkpointsRequested: (() -> Void)?
+    package var checkpointsRequested: ((CheckpointReason) -> Void)?
     /// Called with the reason after a fatal error.
     package var failed: ((String) -> Void)?
     /// Called once, when the broker can serve clients.
@@ -174,7 +174,9 @@ package final class ControlPlane {
             self?.barrier.release()
         }
         publisher.published = { [weak self] in self?.deletedTopics.metadataPublished($0) }
-        deletedTopics.checkpointsRequested = { [weak self] in self?.checkpointsRequested?() }
+        deletedTopics.checkpointsRequested = { [weak self] in
+            self?.checkpointsRequested?(.deletion)
+        }
         quorum.driver.post { $0.start() }
         watchdog.post { $0.start() }
         snapshots.start()

@@ -10,8 +10,11 @@ internal import Replication
 internal import ServerCore
 package import Telemetry
 
-/// The gauges that summarize one loop's partitions. They are recomputed once a second, which keeps the cost off the
+/// The gauges that summarize one loop's partitions. They are refreshed once a second, which keeps the cost off the
 /// produce and fetch paths.
+///
+/// A refresh visits the partitions that have changed (`ReplicaManager.recount`), the partitions that wait for a commit,
+/// a transaction or a role, and a tenth of the others for their log sizes.
 package final class PartitionGauges {
     package static let interval = Duration.seconds(1)
 
@@ -32,8 +35,8 @@ package final class PartitionGauges {
     private let responseBytes: Gauge
     private let responsesWaiting: Gauge
     private let registry: Metrics
-    private var sizes: [PartitionKey: (name: TopicPartition, cell: Gauge)] = [:]
-    /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
+    private var totals = Counts()
+    /// The number of gauge refreshes between two updates of a log's size, which sums over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
     /// How long a new leader of a tiered partition may take to compare its log with the remote segments. The unit is
@@ -70,23 +73,22 @@ package final class PartitionGauges {
         _ replicaManager: ReplicaManager, _ fetcherManager: ReplicaFetcherManager,
         _ fetchSessions: FetchSessionManager
     ) {
-        var counts = Counts()
-        for partition in replicaManager.partitions.values { counts.add(partition) }
+        let waiting = recountPartitions(of: replicaManager)
         partitions.set(Int64(replicaManager.partitions.count))
-        leaders.set(counts.leaders)
-        underReplicated.set(counts.underReplicated)
-        underMinISR.set(counts.underMinISR)
-        atMinISR.set(counts.atMinISR)
-        offline.set(counts.offline)
-        reportUnusableLogs(replicaManager)
+        leaders.set(totals.leaders)
+        underReplicated.set(totals.underReplicated)
+        underMinISR.set(totals.underMinISR)
+        atMinISR.set(totals.atMinISR)
+        offline.set(totals.offline)
+        reportUnusableLogs(among: waiting.withoutRole, replicaManager)
         let context = replicaManager.context
         context.node.health.withRequestFailures {
-            $0.recordUncommitted(counts.uncommitted, ofLoop: context.index, at: context.loop.now)
+            $0.recordUncommitted(waiting.uncommitted, ofLoop: context.index, at: context.loop.now)
         }
         context.node.health.withOpenTransactions {
-            $0.record(counts.openTransactions, ofLoop: context.index, at: context.loop.now)
+            $0.record(waiting.openTransactions, ofLoop: context.index, at: context.loop.now)
         }
-        producers.set(counts.producers)
+        producers.set(totals.producers)
         lag.set(fetcherManager.fetchers.values.map(\.maxLag).max() ?? 0)
         if replicaManager.context.index == 0 {
             // Only the first shard reports the node-wide gauges.
@@ -115,15 +117,12 @@ package final class PartitionGauges {
         }
         replicaManager.context.metrics.sessionPartitions.set(
             Int64(fetchSessions.sessions.partitionCount))
-        if round % Self.roundsBetweenSizes == 0 { updateLogSizes(replicaManager) }
-        round += 1
     }
 
     /// Reports the partitions that the metadata assigns to this broker as their leader, but that the broker does not
     /// lead. A partition counts from the second refresh on, because opening a log may take a moment.
-    private func reportUnusableLogs(_ replicaManager: ReplicaManager) {
+    private func reportUnusableLogs(among idle: [PartitionKey], _ replicaManager: ReplicaManager) {
         let context = replicaManager.context
-        let idle = replicaManager.partitions.values.filter { $0.role == .idle }.map(\.key)
         let unusable = Set(idle).union(replicaManager.placement.replicasWithoutLog).filter {
             context.image.partition($0)?.leader == context.nodeID
         }
@@ -144,55 +143,104 @@ package final class PartitionGauges {
         context.node.health.setUnusableLogs(descriptions, ofLoop: context.index)
     }
 
-    private func updateLogSizes(_ replicaManager: ReplicaManager) {
-        for (key, size) in sizes where replicaManager.partitions[key] == nil {
-            registry.unregister(
-                size.cell, of: MetricCatalog.logSize, size.name.topic.text, "\(size.name.partition)"
-            )
-            sizes[key] = nil
+    /// Updates `totals` and the log sizes, and returns the partitions that the health checks must watch.
+    private func recountPartitions(of replicaManager: ReplicaManager) -> WaitingPartitions {
+        let all = replicaManager.partitionsInOrder
+        for index in stride(from: round, to: all.count, by: Self.roundsBetweenSizes) {
+            all[index].gaugeShare.size?.set(all[index].log.size)
+            replicaManager.recount(all[index])
         }
-        for (key, partition) in replicaManager.partitions {
-            let name = partition.name
-            let cell =
-                sizes[key]?.cell
-                ?? registry.gauge(MetricCatalog.logSize, name.topic.text, "\(name.partition)")
-            cell.set(partition.log.size)
-            sizes[key] = (name, cell)
+        round = (round + 1) % Self.roundsBetweenSizes
+        var waiting = WaitingPartitions()
+        for partition in exchange(&replicaManager.partitionsToRecount, with: []) {
+            let isHosted = replicaManager.partitions[partition.key] === partition
+            let counts = isHosted ? Counts(of: partition) : Counts()
+            totals.replace(partition.gaugeShare.counts, with: counts)
+            (partition.gaugeShare.counts, partition.gaugeShare.isListed) = (counts, false)
+            updateSizeGauge(of: partition, isHosted: isHosted)
+            if isHosted, waiting.add(partition) { replicaManager.recount(partition) }
+        }
+        return waiting
+    }
+
+    /// Registers the size gauge of a new partition, or unregisters the size gauge of a removed partition.
+    private func updateSizeGauge(of partition: Partition, isHosted: Bool) {
+        guard isHosted == (partition.gaugeShare.size == nil) else { return }
+        let (topic, index) = (partition.name.topic.text, "\(partition.name.partition)")
+        if let cell = partition.gaugeShare.size.take() {
+            registry.unregister(cell, of: MetricCatalog.logSize, topic, index)
+        } else {
+            partition.gaugeShare.size = registry.gauge(MetricCatalog.logSize, topic, index)
+            partition.gaugeShare.size?.set(partition.log.size)
         }
     }
 
-    private struct Counts {
+    /// One partition's share in the gauges.
+    struct Share {
+        /// True while the partition is listed in `ReplicaManager.partitionsToRecount`.
+        var isListed = false
+        fileprivate var counts = Counts()
+        fileprivate var size: Gauge?
+    }
+
+    fileprivate struct Counts {
         var leaders: Int64 = 0
         var underReplicated: Int64 = 0
         var underMinISR: Int64 = 0
         var atMinISR: Int64 = 0
         var offline: Int64 = 0
         var producers: Int64 = 0
+
+        init() {}
+
+        init(of partition: Partition) {
+            if partition.isOffline { offline = 1 }
+            producers = Int64(partition.log.producers?.count ?? 0)
+            guard let inSync = partition.leader?.inSyncReplicas.count,
+                let assigned = partition.leader?.replicas.count,
+                let minimum = partition.leader?.effectiveMinInSync
+            else { return }
+            leaders = 1
+            if inSync < assigned, inSync < assigned - partition.addingReplicaCount {
+                underReplicated = 1
+            }
+            if inSync < minimum { underMinISR = 1 }
+            if inSync == minimum { atMinISR = 1 }
+        }
+
+        mutating func replace(_ old: Counts, with new: Counts) {
+            leaders += new.leaders - old.leaders
+            underReplicated += new.underReplicated - old.underReplicated
+            underMinISR += new.underMinISR - old.underMinISR
+            atMinISR += new.atMinISR - old.atMinISR
+            offline += new.offline - old.offline
+            producers += new.producers - old.producers
+        }
+    }
+
+    private struct WaitingPartitions {
+        /// The replicas that are neither a leader nor a follower.
+        var withoutRole: [PartitionKey] = []
         /// The high watermark of each partition that this broker leads and that has uncommitted records.
         var uncommitted: [(partition: TopicPartition, offset: Offset)] = []
         /// The first offset of the oldest open transaction in each partition that this broker leads. A transaction
         /// counts as open until its marker is replicated. Partitions without an open transaction are omitted.
         var openTransactions: [(partition: TopicPartition, offset: Offset)] = []
 
-        mutating func add(_ partition: Partition) {
-            if partition.isOffline { offline += 1 }
-            producers += Int64(partition.log.producers?.count ?? 0)
-            guard let leader = partition.leader else { return }
-            let inSync = leader.inSyncReplicas.count
-            leaders += 1
-            if leader.highWatermark < partition.log.logEndOffset {
-                uncommitted.append((partition.name, leader.highWatermark))
-            }
-            if let start = partition.log.firstUnstableOffset {
+        /// Adds the partition to the lists to which it belongs. Returns true if there is such a list.
+        mutating func add(_ partition: Partition) -> Bool {
+            switch partition.role {
+            case .follower: return false
+            case .idle:
+                withoutRole.append(partition.key)
+                return true
+            case .leader:
+                let isUncommitted = partition.highWatermark < partition.log.logEndOffset
+                if isUncommitted { uncommitted.append((partition.name, partition.highWatermark)) }
+                guard let start = partition.log.firstUnstableOffset else { return isUncommitted }
                 openTransactions.append((partition.name, start))
+                return true
             }
-            if inSync < leader.replicas.count,
-                inSync < leader.replicas.count - partition.addingReplicaCount
-            {
-                underReplicated += 1
-            }
-            if inSync < leader.effectiveMinInSync { underMinISR += 1 }
-            if inSync == leader.effectiveMinInSync { atMinISR += 1 }
         }
     }
 }

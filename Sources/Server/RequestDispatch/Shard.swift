@@ -122,7 +122,7 @@ package final class Shard {
         connect(to: ShardGroup([]))
         disconnectFromCluster()
         // Parked requests in the partitions refer back to the shard.
-        replicaManager.partitions = [:]
+        replicaManager.processEnded()
         replicaManager.remoteLogs = nil
         mirrorManager.close()
         fetcherManager.processEnded()

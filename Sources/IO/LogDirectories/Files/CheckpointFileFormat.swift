@@ -53,12 +53,17 @@ package enum CheckpointFileFormat {
 
     /// Serializes the version, the count and `lines`, and appends the checksum to the last line.
     package static func render(_ lines: [String]) -> SharedBytes {
-        var writer = ByteWriter(capacity: 16 + lines.count * 24 + checksumLength)
-        writer.utf8("\(version)\n\(lines.count)\n")
-        for (index, line) in lines.enumerated() {
-            writer.utf8(line)
-            if index == lines.count - 1 { appendChecksum(&writer) }
-            writer.utf8("\n")
+        render(count: lines.count) { index, writer in writer.utf8(lines[index]) }
+    }
+
+    /// Like `render(_:)`, but `writeLine` writes the line with the given index, without its line feed.
+    static func render(count: Int, writeLine: (Int, inout ByteWriter) -> Void) -> SharedBytes {
+        var writer = ByteWriter(capacity: 16 + count * 24 + checksumLength)
+        writer.utf8("\(version)\n\(count)\n")
+        for index in 0..<count {
+            writeLine(index, &writer)
+            if index == count - 1 { appendChecksum(&writer) }
+            writer.int8(Int8(lineFeed))
         }
         return writer.finish()
     }

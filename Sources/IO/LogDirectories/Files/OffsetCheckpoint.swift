@@ -58,13 +58,17 @@ public struct OffsetCheckpoint: Sendable {
     /// Durably replaces the checkpoint file with `offsets`. Blocks on disk I/O, so call it on the log directory's
     /// thread.
     public func write(_ offsets: [TopicPartition: Offset]) throws(FileError) {
-        try file.replace(with: Self.render(offsets))
+        try write(entries: CheckpointEntries(offsets))
+    }
+
+    public func write(entries: CheckpointEntries) throws(FileError) {
+        try file.replace(with: Self.render(entries))
     }
 
     /// Stores the offsets like `write`. If the file already has these offsets, this method only syncs the file. The
     /// sync lets an idle node detect a failed or stalled disk.
-    public func update(_ offsets: [TopicPartition: Offset]) throws(FileError) {
-        let (bytes, fileSystem) = (Self.render(offsets), file.fileSystem)
+    public func update(_ entries: CheckpointEntries) throws(FileError) {
+        let (bytes, fileSystem) = (Self.render(entries), file.fileSystem)
         if fileSystem.exists(file.path) {
             let stored = try fileSystem.open(file.path, .readWrite)
             defer { stored.close() }
@@ -82,10 +86,14 @@ public struct OffsetCheckpoint: Sendable {
         try file.replace(with: bytes)
     }
 
-    private static func render(_ offsets: [TopicPartition: Offset]) -> SharedBytes {
-        CheckpointFileFormat.render(
-            offsets.sorted { $0.key < $1.key }.map {
-                "\($0.key.topic) \($0.key.partition) \($0.value.rawValue)"
-            })
+    private static func render(_ entries: CheckpointEntries) -> SharedBytes {
+        let rows = entries.sorted
+        return CheckpointFileFormat.render(count: rows.count) { index, writer in
+            writer.utf8(rows[index].name.topic.text)
+            writer.int8(Int8(UInt8(ascii: " ")))
+            writer.utf8(String(rows[index].name.partition))
+            writer.int8(Int8(UInt8(ascii: " ")))
+            writer.utf8(String(rows[index].offset.rawValue))
+        }
     }
 }

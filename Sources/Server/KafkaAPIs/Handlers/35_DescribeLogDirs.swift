@@ -111,7 +111,11 @@ extension ReplicaManager {
     /// Returns the sizes of this shard's online replicas, limited to `requested` unless that is nil.
     func replicaSizes(of requested: Set<TopicPartition>?) -> [ReplicaSize] {
         var sizes: [ReplicaSize] = []
-        for partition in partitions.values where !partition.isOffline {
+        var candidates = partitionsInOrder
+        if let requested, requested.count < candidates.count {
+            candidates = requested.flatMap(replicas(named:))
+        }
+        for partition in candidates where !partition.isOffline {
             guard requested?.contains(partition.name) != false else { continue }
             let lag = max(0, partition.highWatermark - partition.log.logEndOffset)
             sizes.append(

@@ -4,7 +4,7 @@ package import Model
 
 /// A collector of the offsets from all event loops, and of the directories in which a log failed to close.
 package final class CheckpointOffsetCollector {
-    package typealias Offsets = [OffsetCheckpoint.Kind: [DirectoryID: [TopicPartition: Offset]]]
+    package typealias Offsets = [OffsetCheckpoint.Kind: [DirectoryID: CheckpointEntries]]
 
     struct Result {
         var offsets: Offsets = [:]
@@ -30,8 +30,8 @@ package final class CheckpointOffsetCollector {
     ) {
         result.obstacles.merge(obstacles, uniquingKeysWith: +)
         for (kind, byDirectory) in offsets {
-            for (id, map) in byDirectory {
-                result.offsets[kind, default: [:]][id, default: [:]].merge(map) { _, new in new }
+            for (id, entries) in byDirectory {
+                result.offsets[kind, default: [:]][id, default: [:]].merge(entries)
             }
         }
         result.failed.formUnion(failed)

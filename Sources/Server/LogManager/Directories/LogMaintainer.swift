@@ -7,11 +7,11 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
     /// For each directory, the number of the last checkpoint round that collected the logs' recovery points.
     var recoveryRounds: [DirectoryID: Int] { get set }
     /// Returns the offsets of the given checkpoint kind for every log, by directory.
-    func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]]
+    func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: CheckpointEntries]
     /// Reports that the recovery points collected in checkpoint round `round` have been written to the directory's
     /// checkpoint file.
     func recoveryPointsWritten(
-        _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int)
+        _ points: CheckpointEntries, in directory: DirectoryID, of round: Int)
     /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     func begin(_ round: MaintenanceRound)
     /// Frees space in each log directory that is low on space. The method immediately removes the files that are

@@ -34,6 +34,7 @@ package final class LogMaintenanceScheduler {
     private var newestCollection: [DirectoryID: [OffsetCheckpoint.Kind: Int]] = [:]
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
+    private var deferred = DeferredCheckpoints()
 
     /// Returns the offset below which the metadata log is both committed and synced. The scheduler writes this offset
     /// to the high watermark checkpoint files, unless the offset is zero.
@@ -139,6 +140,7 @@ package final class LogMaintenanceScheduler {
     /// Writes the high watermark checkpoint of each log directory whose previous checkpoint has finished. Checkpoints
     /// delay the syncs of produced records, so they may use at most a fifth of a slow disk's time.
     private func checkpointHighWatermarks() {
+        deferred.highWatermarkCheckpointBegan()
         collectOffsets([.highWatermark], for: directories) { scheduler, gathered in
             let began = scheduler.loop.now
             for open in scheduler.directories where !open.handle.isOffline {
@@ -154,12 +156,17 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Schedules a rewrite of all checkpoint files, for logs that are blocked until their stale or too high checkpoint
-    /// entries are replaced. The rewrite waits until all logs are open, because the files would otherwise be
-    /// incomplete.
-    package func requestCheckpoints() {
-        wantedRounds = Set(directories.map(\.handle.id))
-        scheduleRounds()
+    /// Schedules a rewrite of all checkpoint files. The rewrite waits until all logs are open, because the files would
+    /// otherwise be incomplete.
+    package func requestCheckpoints(for reason: CheckpointReason = .changedOffsets) {
+        guard reason != .changedOffsets else {
+            wantedRounds = Set(directories.map(\.handle.id))
+            return scheduleRounds()
+        }
+        guard let delay = deferred.add(reason) else { return }
+        loop.scheduleTimer(at: loop.now + delay) { [weak self] in
+            if self?.deferred.delayElapsed() == true { self?.requestCheckpoints() }
+        }
     }
 
     private func scheduleRounds() {
@@ -220,6 +227,9 @@ package final class LogMaintenanceScheduler {
             for id in ids {
                 newestCollection[id, default: [:]].merge(kinds.map { ($0, number) }) { max($0, $1) }
             }
+            if let entries = result.offsets[.highWatermark] {
+                deferred.entryCount = entries.values.reduce(0) { $0 + $1.sorted.count }
+            }
             body(self, CollectedOffsets(number: number, offsets: result.offsets))
         }
         let bound = LoopBound(collector, on: loop)
@@ -240,9 +250,9 @@ package final class LogMaintenanceScheduler {
     private func rows(
         _ kind: OffsetCheckpoint.Kind, of directory: DirectoryID,
         in offsets: CheckpointOffsetCollector.Offsets
-    ) -> [TopicPartition: Offset] {
+    ) -> CheckpointEntries {
         var rows = offsets[kind]?[directory] ?? [:]
-        if kind == .highWatermark, metadataEnd() > .zero { rows[.metadata] = metadataEnd() }
+        if kind == .highWatermark, metadataEnd() > .zero { rows.set(metadataEnd(), of: .metadata) }
         return rows
     }
 
@@ -353,14 +363,20 @@ package final class LogMaintenanceScheduler {
         for open in directories {
             let id = open.handle.id
             let files = Self.kinds.map { ($0, rows($0, of: id, in: result.offsets)) }
-            let closedLogs = Set(rows(.recoveryPoint, of: id, in: result.offsets).keys)
+            let closedLogs = Set(
+                rows(.recoveryPoint, of: id, in: result.offsets).sorted.map(\.name))
             // Queue behind the flusher's pending work, so that an older checkpoint cannot overwrite this one.
             open.handle.flusher.perform {
                 defer { last.post { $0() } }
                 guard !open.handle.isOffline else { return }
                 do throws(LogError) {
                     try onDisk { () throws(FileError) in
-                        for (kind, rows) in files { try open.directory.write(kind, rows) }
+                        for (kind, rows) in files {
+                            try OffsetCheckpoint(
+                                kind, in: open.directory.path, on: open.directory.fileSystem
+                            )
+                            .write(entries: rows)
+                        }
                     }
                     guard !result.failed.contains(id) else { return }
                     // If a full disk has prevented opening the journal, the journal still contains the entries of the
@@ -421,7 +437,7 @@ private final class CheckpointFileWriter: Sendable {
 
     /// Checks that the log directory still exists. Then writes the checkpoint file that `file` describes, unless `file`
     /// is nil or the file's contents are unchanged. Blocks on disk I/O.
-    func write(_ file: (kind: OffsetCheckpoint.Kind, rows: [TopicPartition: Offset])?) {
+    func write(_ file: (kind: OffsetCheckpoint.Kind, rows: CheckpointEntries)?) {
         guard failure == nil else { return }
         do throws(FileError) {
             try directory.checkPresent()

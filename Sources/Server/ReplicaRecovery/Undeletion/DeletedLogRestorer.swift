@@ -149,7 +149,7 @@ package final class DeletedLogRestorer: DeletedLogListener {
                     || image.topicID(named: restore.name.topic) != nil
             else { continue }
             restores[restore.target] = nil
-            if let partition = replicaManager.partitions.removeValue(forKey: restore.target) {
+            if let partition = replicaManager.removePartition(restore.target) {
                 replicaManager.placement.discard(partition)
             }
         }

@@ -48,7 +48,7 @@ extension LogMaintenance {
             // log only if this checkpoint lists it. Use the recovery point zero, which does not claim that any record
             // is on disk.
             for (directory, name) in moves {
-                offsets[.recoveryPoint, default: [:]][directory, default: [:]][name] = .zero
+                offsets[.recoveryPoint, default: [:]][directory, default: [:]].set(.zero, of: name)
             }
             done(offsets, failed)
         }

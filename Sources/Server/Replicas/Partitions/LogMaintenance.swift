@@ -4,6 +4,7 @@ package import LogStorage
 internal import Metadata
 package import Model
 internal import Ports
+internal import ProducerState
 internal import Replication
 internal import ServerCore
 internal import Telemetry
@@ -50,9 +51,12 @@ package final class LogMaintenance: LogMaintainer {
     }
 
     /// Returns the offsets of the given checkpoint kind for every log of this shard, by directory.
-    package func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]] {
-        var offsets: [DirectoryID: [TopicPartition: Offset]] = [:]
-        for partition in replicaManager.partitions.values + replicaManager.placement.duplicateLogs {
+    package func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: CheckpointEntries] {
+        let directories = replicaManager.storage.directories
+        var entries = directories.map { _ in [CheckpointEntries.Entry]() }
+        for partition in [replicaManager.partitionsInOrder, replicaManager.placement.duplicateLogs]
+            .joined()
+        {
             let offset: Offset
             switch kind {
             case .highWatermark: offset = partition.beginHighWatermarkCheckpoint()
@@ -62,13 +66,17 @@ package final class LogMaintenance: LogMaintainer {
                 guard partition.log.cleanedUpTo > .zero else { continue }
                 offset = partition.log.cleanedUpTo
             }
-            offsets[partition.directory.id, default: [:]][partition.name] = offset
-        }
-        guard kind == .highWatermark else { return offsets }
-        for directory in replicaManager.storage.directories {
-            for name in unopenedEmptyLogs(in: directory) {
-                offsets[directory.id, default: [:]][name] = .zero
+            guard let index = directories.firstIndex(where: { $0 === partition.directory }) else {
+                preconditionFailure("a replica must be in one of the broker's log directories")
             }
+            entries[index].append(.init(partition.name, offset))
+        }
+        var offsets: [DirectoryID: CheckpointEntries] = [:]
+        for (index, directory) in directories.enumerated() {
+            if kind == .highWatermark {
+                entries[index] += unopenedEmptyLogs(in: directory).map { .init($0, .zero) }
+            }
+            if !entries[index].isEmpty { offsets[directory.id] = CheckpointEntries(entries[index]) }
         }
         return offsets
     }
@@ -88,13 +96,17 @@ package final class LogMaintenance: LogMaintainer {
     /// Unblocks the logs that were waiting for their recovery points from checkpoint round `round` to be written to the
     /// directory's checkpoint file.
     package func recoveryPointsWritten(
-        _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int
+        _ points: CheckpointEntries, in directory: DirectoryID, of round: Int
     ) {
         // Ignore an outdated round. A later round may write higher recovery points than these.
         guard round == recoveryRounds[directory, default: 0] else { return }
+        var rest = points.sorted[...]
         for partition in replicaManager.partitionsInOrder where partition.directory.id == directory
         {
-            guard let point = points[partition.name] else { continue }
+            rest = rest.drop { $0.name < partition.name }
+            guard let point = rest.first?.offset, rest.first?.name == partition.name else {
+                continue
+            }
             let waited = partition.log.isRecoveryPointLowered
             // The entries are not valid while the files may still list an earlier partition of the same name, or a high
             // watermark above the log end offset.
@@ -103,7 +115,6 @@ package final class LogMaintenance: LogMaintainer {
             if waited, !partition.log.isRecoveryPointLowered {
                 replicaManager.followerListener?.followerOffsetsChanged(partition)
             }
-
         }
     }
 
@@ -131,7 +142,7 @@ package final class LogMaintenance: LogMaintainer {
     /// succeed, but a restart would lose their records. The check runs on the directory's background thread.
     private func checkActiveSegments(in directory: LogDirectoryHandle) {
         guard !context.isClosed, checkingSegments.insert(directory.id).inserted else { return }
-        let files = replicaManager.partitions.values.compactMap {
+        let files = replicaManager.partitionsInOrder.compactMap {
             partition -> (key: PartitionKey, path: String)? in
             guard partition.directory === directory, !partition.isOffline,
                 !partition.replacement.isSwapping
@@ -267,7 +278,9 @@ package final class LogMaintenance: LogMaintainer {
     /// Removes the state of producers that have been idle for longer than `producer.id.expiration.ms`.
     package func removeExpiredProducers() {
         for partition in replicaManager.partitionsInOrder where partition.role != .idle {
+            let count = partition.log.producers?.count
             partition.log.removeExpiredProducers(now: context.loop.wallTime)
+            if partition.log.producers?.count != count { replicaManager.recount(partition) }
         }
     }
 

@@ -287,6 +287,7 @@ extension Partition {
         context.metrics.recordAppend(topic: name.topic, bytes: bytes, records: records)
         syncIfNeeded()
         fetchWatches.fireFollowers()
+        replicaManager.recount(self)
     }
 
     /// Maps an append error to a produce result. A full disk blocks writes until space is freed, and other storage
@@ -324,6 +325,7 @@ extension Partition {
             } else {
                 follower?.appended(upTo: log.logEndOffset)
             }
+            replicaManager.recount(self)
             syncIfNeeded()
         }
         log.tailBudget = tailBudget

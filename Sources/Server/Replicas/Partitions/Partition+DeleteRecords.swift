@@ -80,10 +80,12 @@ extension Partition {
         guard try advanceLogStartDurably(to: offset, reason) else { return }
         context.node.log.info("recordsDeleted", ["partition": name, "logStart": offset.rawValue])
         replicaManager.maintenance.removeSegmentsBelowStart(of: self)
-        // If this is the only replica, also write the new log start offset to the checkpoint file at once. The log
+        // If this is the only replica, also write the new log start offset to the checkpoint file soon. The log
         // stores that offset in its manifest file. If the manifest file is lost, no other replica can supply the
         // offset, so the checkpoint file serves as a second copy.
-        if assigned.replicas.count == 1 { context.controlPlane?.run { $0.requestCheckpoints() } }
+        if assigned.replicas.count == 1 {
+            context.controlPlane?.run { $0.requestCheckpoints(for: .deletion) }
+        }
         fetchWatches.recordChange()
         // Wake parked follower fetches so that their responses carry the new log start offset.
         fetchWatches.fireFollowers()

@@ -26,9 +26,13 @@ extension Partition {
 
     func setIdleRole(highWatermark: Offset) {
         (leader, follower, idleHighWatermark) = (nil, nil, highWatermark)
+        replicaManager.recount(self)
     }
 
-    func setLeaderRole(_ state: LeaderReplica) { (leader, follower) = (state, nil) }
+    func setLeaderRole(_ state: LeaderReplica) {
+        (leader, follower) = (state, nil)
+        replicaManager.recount(self)
+    }
 
     func setFollowerRole(_ state: FollowerReplica) { (leader, follower) = (nil, state) }
 }

@@ -73,6 +73,7 @@ package final class Partition {
     /// True while the partition's replication latencies are being measured to detect slow replicas. The partition is
     /// then listed in `ReplicaManager.measuredPartitions`.
     var isMeasured = false
+    var gaugeShare = PartitionGauges.Share()
     var flushPolicy: FlushPolicyState
     /// True after the log directory has failed or the log was closed. Reads and writes then return
     /// `ReplicaManager.offlineReplicaError`.
@@ -137,6 +138,7 @@ package final class Partition {
             state.partitionEpoch > assigned.partitionEpoch
                 || (state.partitionEpoch == assigned.partitionEpoch && !isAlreadyApplied)
         else { return }
+        replicaManager.recount(self)
         guard !isOffline else {
             assigned = state
             return
@@ -281,6 +283,7 @@ package final class Partition {
         log.configuration = settings.log
         future?.log.configuration = settings.log
         replicaManager.partitionsWithNewSettings.append(self)
+        replicaManager.recount(self)
         guard let minInSync = leader?.minInSync, settings.minInSync > minInSync else { return }
         // A higher minimum commits nothing by itself, but an ISR expansion that failed may have held records back.
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }

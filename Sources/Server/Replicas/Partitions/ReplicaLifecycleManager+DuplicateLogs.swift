@@ -28,7 +28,7 @@ extension ReplicaLifecycleManager {
                 return false
             }
             undecided[key] = nil
-            replicaManager.partitions[key] = chosen
+            replicaManager.add(chosen)
             for other in logs where other !== chosen { discard(other, isStray: true) }
         }
         return true

@@ -54,7 +54,7 @@ package final class ReplicaLifecycleManager {
         for partition in replicaManager.partitionsInOrder {
             let state = context.image.partition(partition.key)
             guard state?.replicas.contains(context.nodeID) != true else { continue }
-            replicaManager.partitions[partition.key] = nil
+            replicaManager.removePartition(partition.key)
             // If the metadata never assigned these records to this broker, it has gone back to an earlier state.
             let isUnknown =
                 partition.log.size > 0 && !context.node.replicaHistory.wasAssigned(partition.key)
@@ -79,7 +79,7 @@ package final class ReplicaLifecycleManager {
     package func apply(_ change: MetadataDelta.ChangedPartition) {
         guard change.after.replicas.contains(context.nodeID) else {
             removeUnplaceable(change.key)
-            if let partition = replicaManager.partitions.removeValue(forKey: change.key) {
+            if let partition = replicaManager.removePartition(change.key) {
                 discard(partition)
             }
             return
@@ -93,7 +93,7 @@ package final class ReplicaLifecycleManager {
             return
         }
         failedToOpen.remove(key)
-        replicaManager.partitions[key] = partition
+        replicaManager.add(partition)
         guard !waitsForOfflineDuplicate(partition, state) else { return }
         partition.apply(ReplicaAssignmentState(state))
         replicaManager.deletedLogListener?.endTransactionsFromBeforeDeletion(in: partition)
@@ -210,13 +210,13 @@ package final class ReplicaLifecycleManager {
                 newID: LogIdentity(UUID.random { context.node.world.entropy.next() }),
                 on: context.node.world.fileSystem,
                 now: context.loop.wallTime)
-            if directory.hasStaleCheckpoints(name) {
-                // Block appends until the checkpoint files no longer have entries for an earlier partition of the same
-                // name.
-                log.markRecoveryPointUnknown()
-            }
+            // Block appends while the checkpoint files have entries for an earlier partition of the same name.
+            let isBlocked = directory.hasStaleCheckpoints(name)
+            if isBlocked { log.markRecoveryPointUnknown() }
             // An empty log has no files, so only its checkpoint entries show that it belongs to this directory.
-            context.controlPlane?.run { $0.requestCheckpoints() }
+            context.controlPlane?.run {
+                $0.requestCheckpoints(for: isBlocked ? .changedOffsets : .newLog)
+            }
             isOpen = true
             return Partition(
                 key: key, name: name, log: log, directory: directory, settings: settings,
@@ -290,7 +290,7 @@ package final class ReplicaLifecycleManager {
         if found.isDuplicate {
             duplicateLogs.append(partition)
         } else {
-            replicaManager.partitions[found.key] = partition
+            replicaManager.add(partition)
         }
     }
 
@@ -298,7 +298,7 @@ package final class ReplicaLifecycleManager {
         topic.forEachPartition { number, _ in
             let key = PartitionKey(topic.id, number)
             removeUnplaceable(key)
-            if let partition = replicaManager.partitions.removeValue(forKey: key) {
+            if let partition = replicaManager.removePartition(key) {
                 discard(partition)
             }
         }
@@ -324,7 +324,7 @@ package final class ReplicaLifecycleManager {
         replicaManager.storage.removeReplica(partition.directory)
         if partition.log.isOnDisk {
             partition.directory.markCheckpointsStale(partition.name)
-            context.controlPlane?.run { $0.requestCheckpoints() }
+            context.controlPlane?.run { $0.requestCheckpoints(for: .deletion) }
         }
         // If the topic can be undeleted, retain its log for a later undeletion.
         //
@@ -452,7 +452,7 @@ package final class ReplicaLifecycleManager {
         // Files left in a failed directory are deleted after the next startup.
         guard !paths.isEmpty, !directory.isOffline else { return }
         guard directory.areStaleEntriesRemoved(since: round) || directory.isFull else {
-            context.controlPlane?.run { $0.requestCheckpoints() }
+            context.controlPlane?.run { $0.requestCheckpoints(for: .deletion) }
             context.loop.scheduleTimer(at: context.loop.now + Self.removalRetryBackoff) {
                 self.removeDeleted(paths, in: directory, since: round)
             }

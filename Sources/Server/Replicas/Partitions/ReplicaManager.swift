@@ -17,7 +17,11 @@ internal import Telemetry
 package final class ReplicaManager {
     package let context: ShardContext
     let groupCommit: GroupCommit
-    package var partitions: [PartitionKey: Partition] = [:]
+    package private(set) var partitions: [PartitionKey: Partition] = [:]
+    /// All partitions sorted by name, for code that must not depend on hash order.
+    package private(set) var partitionsInOrder: [Partition] = []
+    /// The partitions that the next refresh of the `PartitionGauges` must count again. Each is listed at most once.
+    var partitionsToRecount: [Partition] = []
     /// The cluster mirror state of each topic that is mirrored or has failed over. A new replica takes its initial
     /// mirror state from this table.
     package var mirroredTopics: [TopicID: MirroredTopicState] = [:]
@@ -91,8 +95,46 @@ package final class ReplicaManager {
         )
     }
 
-    /// All partitions sorted by name, for code that must not depend on hash order.
-    package var partitionsInOrder: [Partition] { partitions.values.sorted { $0.name < $1.name } }
+    /// Adds a replica, and removes any other replica with the same key.
+    package func add(_ partition: Partition) {
+        guard partitions[partition.key] !== partition else { return }
+        removePartition(partition.key)
+        partitions[partition.key] = partition
+        let place = partitionsInOrder.firstIndexAfter { $0.name > partition.name }
+        partitionsInOrder.insert(partition, at: place)
+        recount(partition)
+    }
+
+    @discardableResult
+    package func removePartition(_ key: PartitionKey) -> Partition? {
+        guard let partition = partitions.removeValue(forKey: key) else { return nil }
+        guard let place = replicas(named: partition.name).firstIndex(where: { $0 === partition })
+        else {
+            preconditionFailure("each replica must be listed under its name")
+        }
+        partitionsInOrder.remove(at: place)
+        recount(partition)
+        return partition
+    }
+
+    /// Returns the replicas with this name. A deleted topic and a new topic can briefly have one each.
+    package func replicas(named name: TopicPartition) -> ArraySlice<Partition> {
+        let start = partitionsInOrder.firstIndexAfter { $0.name >= name }
+        return partitionsInOrder[start...].prefix { $0.name == name }
+    }
+
+    /// Drops all partitions when a simulated process ends.
+    package func processEnded() {
+        (partitions, partitionsInOrder, partitionsToRecount) = ([:], [], [])
+    }
+
+    /// Makes the next refresh of the gauges count the partition again. Call this method after a change of the replica's
+    /// role, ISR, settings, log end offset or producers.
+    func recount(_ partition: Partition) {
+        guard !partition.gaugeShare.isListed else { return }
+        partition.gaugeShare.isListed = true
+        partitionsToRecount.append(partition)
+    }
 
     /// Reads the memory limits of the registered brokers from the current metadata image.
     package func brokerRegistrationsChanged() {

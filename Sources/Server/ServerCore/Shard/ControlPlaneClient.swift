@@ -21,7 +21,7 @@ public protocol ControlPlaneClient: AnyObject, SendableMetatype {
     /// Reports a failed log directory with the next heartbeat.
     func directoryFailed(_ id: DirectoryID)
     /// Requests that the checkpoint files of all log directories be rewritten soon.
-    func requestCheckpoints()
+    func requestCheckpoints(for reason: CheckpointReason)
     /// Stops the node because of an error that only an operator can resolve.
     func fail(_ message: String)
     /// Creates topics with their default settings. `completion` receives the errors of those that failed.
@@ -82,4 +82,18 @@ public enum AlterPartitionOutcome: Equatable, Sendable {
             self = .retriable
         }
     }
+}
+
+extension ControlPlaneClient {
+    public func requestCheckpoints() { requestCheckpoints(for: .changedOffsets) }
+}
+
+/// The reason for a rewrite of the checkpoint files, which determines whether the rewrite may be deferred.
+public enum CheckpointReason: Sendable {
+    /// The files have outdated offsets of a log, and the log or a request may be blocked until they are replaced.
+    case changedOffsets
+    /// The high watermark checkpoint does not list a new, empty log yet.
+    case newLog
+    /// A log or its first records were deleted. The log's own files already record the deletion.
+    case deletion
 }

@@ -88,10 +88,8 @@ struct BrokerMetricsTests {
         let gauges = PartitionGauges(registry: node.metrics)
         gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
         #expect(text().contains("kafka_log_log_size{topic=\"orders\",partition=\"0\"} 0\n"))
-        shard.replicaManager.partitions = [:]
-        for _ in 0..<10 {
-            gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
-        }
+        shard.replicaManager.removePartition(shard.replicaManager.partitionsInOrder[0].key)
+        gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
         #expect(!text().contains("kafka_log_log_size"))
     }
 

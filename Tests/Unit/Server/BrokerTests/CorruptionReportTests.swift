@@ -47,7 +47,7 @@ struct CorruptionReportTests {
         switch resolution {
         case .truncation: try partition.log.truncateFully(andStartAt: 0, now: 0)
         case .retention: _ = try partition.log.advanceLogStart(to: 2)
-        case .removal: partition.replicaManager.partitions[partition.key] = nil
+        case .removal: partition.replicaManager.removePartition(partition.key)
         }
         #expect(summaryAfterRefresh() == "")
         #expect(resolution == .removal || !partition.log.mayBeDamaged)

@@ -58,7 +58,7 @@ struct HeldDeletionTests {
     {
         let replica = try VirtualReplica(3)
         try replica.shard.holdDeletions(isHeld)
-        replica.shard.replicaManager.partitions[replica.partition.key] = nil
+        replica.shard.replicaManager.removePartition(replica.partition.key)
         replica.shard.replicaManager.placement.discard(replica.partition)
         let names = try replica.leftoverDirectories()
         #expect(names.map { $0.hasSuffix(isHeld ? "-stray" : "-delete") } == [true])

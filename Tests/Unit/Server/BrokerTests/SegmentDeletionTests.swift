@@ -55,7 +55,7 @@ struct SegmentDeletionTests {
     ) throws {
         let replica = try VirtualReplica(1)
         replica.disk.fault = { operation, _ in operation == failing ? .failed : nil }
-        replica.shard.replicaManager.partitions[replica.partition.key] = nil
+        replica.shard.replicaManager.removePartition(replica.partition.key)
         replica.shard.replicaManager.placement.discard(replica.partition)
         replica.loop.run(.seconds(1))
         #expect(replica.directories.map(\.isOffline) == [true, false])
@@ -72,7 +72,7 @@ struct RecoveryPointTests {
         let replica = try VirtualReplica(1)
         let (shard, log) = (replica.shard, replica.partition.log)
         let id = replica.directories[0].id
-        func gather(_ round: Int) throws -> [TopicPartition: Offset] {
+        func gather(_ round: Int) throws -> CheckpointEntries {
             shard.replicaManager.maintenance.recoveryRounds[id] = round
             return try #require(shard.replicaManager.maintenance.offsets(.recoveryPoint)[id])
         }
@@ -80,7 +80,7 @@ struct RecoveryPointTests {
         for _ in 0..<3 { try replica.append() }
         try log.flush()
         let second = try gather(2)
-        #expect([first, second].map { $0[replica.partition.name] } == [1, 4])
+        #expect([first, second].map { $0.sorted.first?.offset } == [1, 4])
         shard.replicaManager.maintenance.recoveryPointsWritten(first, in: id, of: 1)
         try log.truncate(to: 2, now: 0)
         #expect(log.isRecoveryPointLowered)
