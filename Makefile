@@ -382,7 +382,7 @@ format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
 # These parts need no other executable than martlet.
-BROKER_BENCHMARKS := kafka operations openmessaging tiered iceberg copy connectors peak queues batch-cost event-loops rolling-restart
+BROKER_BENCHMARKS := kafka operations growth openmessaging tiered iceberg copy connectors peak queues batch-cost event-loops rolling-restart
 bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n BINARY=… AGAINST=host:port,… KAFKA_HOME=… DEBEZIUM_HOME=…
 	@for product in $(if $(filter-out $(BROKER_BENCHMARKS),$(subst $(COMMA), ,$(or $(ONLY),all))),ClientBench PlannerBench StreamsScenarios); do \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product $$product; \

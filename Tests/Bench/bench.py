@@ -42,6 +42,7 @@ import streams  # noqa: E402
 import tiered_storage  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
+from growth import comparison as growth  # noqa: E402
 from loads import ComparisonCluster, MartletCluster, count, measure_on_new_topic  # noqa: E402
 from operations import comparison  # noqa: E402
 from plot import picture  # noqa: E402
@@ -163,6 +164,8 @@ def plan(options):
         ]
     if "kafka" in chosen:
         tasks += apache_kafka.plan(options) + replicated_operations.plan(options)
+    if "growth" in chosen:
+        tasks += growth.plan(options)
     if "operations" in chosen:
         tasks += comparison.plan(options)
     if "openmessaging" in chosen:
@@ -213,7 +216,7 @@ def perform(tasks, report, output):
 def read_options():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parts = ("loads", "kafka", "openmessaging", "peak", "queues", "connectors", "iceberg", "copy")
-    parts += ("operations", "rolling-restart", *PARTS)
+    parts += ("operations", "growth", "rolling-restart", *PARTS)
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: {', '.join(parts)}")
     parser.add_argument("--cell", default="", help="run only the workloads whose name contains this text")
     parser.add_argument("--runs", type=int, help="runs per workload (default: 3, or 1 with --quick)")
