@@ -41,9 +41,9 @@ def chunks(count: int, length: int) -> Iterator[range]:
 
 
 def fill_partitions(broker: Broker, count: int, _: contextlib.ExitStack) -> None:
-    """Each partition gets a record, so that it has files."""
+    """Each partition gets a record, so that it has files. A write fails while the node lacks file descriptors."""
     for chunk in chunks(count, PARTITIONS_PER_REQUEST):
-        broker.connection.ask(produce_request(broker.topic(len(chunk), f"wide-{chunk.start}"), ONE_RECORD))
+        broker.connection.retry(produce_request(broker.topic(len(chunk), f"wide-{chunk.start}"), ONE_RECORD))
 
 
 def fill_topics(broker: Broker, count: int, _: contextlib.ExitStack) -> None:
