@@ -156,9 +156,9 @@ extension StructRenderer {
                 )
             case .structure(let type):
                 code.line("\(writer).arrayCount(\(name).count, flexible: \(compact))")
-                code.block("for element in \(name)") {
-                    $0.line("try element.encode(to: &\(writer), version: \(version(of: type)))")
-                }
+                code.line(
+                    "try \(name).forEachBorrowed { element throws(EncodeError) in "
+                        + "try element.encode(to: &\(writer), version: \(version(of: type))) }")
             default:
                 let list = element == .uuid ? "uuids" : "integers"
                 code.line("\(writer).\(list)(\(name), flexible: \(compact))")

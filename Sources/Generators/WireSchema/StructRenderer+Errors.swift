@@ -24,10 +24,11 @@ extension StructRenderer {
             }
             for field in fields where containsErrorCode(nestedFields(of: field)) {
                 let (name, isOptional) = (selfProperty(field), field.nullable != nil)
-                code.line(
+                let call =
                     field.type.isArray
-                        ? "for element in \(name)\(isOptional ? " ?? []" : "") { element.collectErrors(into: &errors) }"
-                        : "\(name)\(isOptional ? "?" : "").collectErrors(into: &errors)")
+                    ? "forEachBorrowed { $0.collectErrors(into: &errors) }"
+                    : "collectErrors(into: &errors)"
+                code.line("\(name)\(isOptional ? "?" : "").\(call)")
             }
             if let resource {
                 code.line(

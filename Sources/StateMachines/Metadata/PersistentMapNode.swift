@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Model
 
 /// A leaf or branch node of a `PersistentMap`. It stores only arrays, so Swift's copy-on-write provides the structural
@@ -62,7 +63,11 @@ struct PersistentMapNode<Key: OrderedKey, Value: Sendable>: Sendable {
 
     func visit<E: Error>(_ body: (Key, Value) throws(E) -> Void) throws(E) {
         for child in children { try child.visit(body) }
-        for index in values.indices { try body(keys[index], values[index]) }
+        var index = 0
+        try values.forEachBorrowed { value throws(E) in
+            try body(keys[index], value)
+            index += 1
+        }
     }
 
     mutating func modify<R, E: Error>(
