@@ -34,20 +34,29 @@ enum DescribeAclsHandler {
     private static func response(
         _ filter: AclBindingFilter, _ image: MetadataImage
     ) -> DescribeAclsResponse {
-        typealias Resource = DescribeAclsResponse.DescribeAclsResource
-        var resources: [AclBinding.ResourcePattern: Resource] = [:]
+        var rules: [AclBinding] = []
         image.forEachAcl(possiblyMatching: [filter]) { _, rule in
-            guard filter.matches(rule) else { return }
-            let empty = Resource(
-                resourceType: rule.kind.rawValue, resourceName: rule.name,
-                patternType: rule.pattern.rawValue)
-            resources[rule.resource, default: empty].acls.append(
+            if filter.matches(rule) { rules.append(rule) }
+        }
+        // Sorting the indices is cheaper than moving the ACLs. The sort is stable.
+        let keys = rules.map(\.resource)
+        var resources: [DescribeAclsResponse.DescribeAclsResource] = []
+        var previous: AclBinding.ResourcePattern?
+        for index in keys.indices.sorted(by: { keys[$0] < keys[$1] }) {
+            let rule = rules[index]
+            if keys[index] != previous {
+                resources.append(
+                    .init(
+                        resourceType: rule.kind.rawValue, resourceName: rule.name,
+                        patternType: rule.pattern.rawValue))
+                previous = keys[index]
+            }
+            resources[resources.count - 1].acls.append(
                 .init(
                     principal: rule.principal, host: rule.host, operation: rule.operation.rawValue,
                     permissionType: rule.permission.rawValue))
         }
-        let sorted = resources.sorted { $0.key < $1.key }.map(\.value)
-        return .init(resources: sorted)
+        return .init(resources: resources)
     }
 }
 
