@@ -17,7 +17,7 @@ from operations.broker import LATEST, Broker, Step, Topic, list_offsets_fields, 
 from operations.connection import Connection, Fields, Request, decode, request
 from replicated_operations import file_size
 from support.clients.raw_client import record
-from support.cluster import run
+from support.cluster import decode_binary_at, run
 from support.differential.batches import HEADER, LENGTH_END, PREFIX, TRANSACTIONAL
 
 # The number of records in a topic of `history`, and the timestamp of its first record. Each record adds a millisecond.
@@ -82,7 +82,7 @@ def prepared_batch(broker: Broker, count: int, codec: str) -> bytes:
             write(broker, topic, count, count, codec)
             response = broker.connection.query("Fetch", **fetch_fields(topic, 0, 1 << 20))
         data = response["Responses"][0]["Partitions"][0]["Records"]
-        assert HEADER.unpack_from(data, PREFIX.size)[-1] == count, "librdkafka has split the batch"
+        assert decode_binary_at(HEADER.format, data, PREFIX.size)[-1] == count, "librdkafka has split the batch"
         _BATCHES[count, codec] = data
     return _BATCHES[count, codec]
 
