@@ -9,7 +9,7 @@ import Testing
 struct OffsetCheckpointUpdateTests {
     private let system = MemoryFileSystem()
     private let checkpoint: OffsetCheckpoint
-    private let offsets = [TopicPartition("orders", 0): Offset(7)]
+    private let offsets: CheckpointEntries = [TopicPartition("orders", 0): Offset(7)]
 
     init() throws {
         try system.createDirectory("/data", withParents: true)
