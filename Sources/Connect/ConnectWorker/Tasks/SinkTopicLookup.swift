@@ -54,13 +54,7 @@ struct SinkTopicLookup: SinkPartitionLookup {
     func lookUpRecords(_ records: [SinkPartition: RecordIdentity]) throws(ConnectError)
         -> [SinkPartition: RecordLookupResult]
     {
-        let logs = try scanner.offsetRanges(of: Set(records.keys.map(\.topic)).sorted())
-        var ranges = TopicScanner.OffsetRanges()
-        for (origin, record) in records {
-            let (partition, offset) = (TopicPartition(origin), Offset(record.offset))
-            guard logs[partition]?.contains(offset) == true else { continue }
-            ranges[partition] = offset..<Offset(record.offset + 1)
-        }
+        let ranges = try retainedRanges(of: records)
         var results = records.mapValues { _ in RecordLookupResult.gone }
         do {
             try scanner.read(ranges, onProgress: { _, _ in try services.interruption.check() }) {
@@ -70,6 +64,12 @@ struct SinkTopicLookup: SinkPartitionLookup {
                     found.fingerprint == records[origin]?.fingerprint ? .same : .different
             }
         } catch {
+            // A deletion during the read is no failure. Each repetition has fewer records to read.
+            let retained = try retainedRanges(of: records)
+            if retained.count < ranges.count {
+                let rest = records.filter { retained[TopicPartition($0.key)] != nil }
+                return results.merging(try lookUpRecords(rest)) { $1 }
+            }
             throw error as? ConnectError ?? .failed("look up records in the sink's topics", error)
         }
         let gaps = ranges.filter { results[SinkPartition($0.key)] == .gone }.mapValues(\.lowerBound)
@@ -79,6 +79,20 @@ struct SinkTopicLookup: SinkPartitionLookup {
         }
         for partition in marked { results[SinkPartition(partition)] = .different }
         return results
+    }
+
+    /// Returns a range of one offset for each record that its log still contains.
+    private func retainedRanges(of records: [SinkPartition: RecordIdentity]) throws(ConnectError)
+        -> TopicScanner.OffsetRanges
+    {
+        let logs = try scanner.offsetRanges(of: Set(records.keys.map(\.topic)).sorted())
+        var ranges = TopicScanner.OffsetRanges()
+        for (origin, record) in records {
+            let (partition, offset) = (TopicPartition(origin), Offset(record.offset))
+            guard logs[partition]?.contains(offset) == true else { continue }
+            ranges[partition] = offset..<Offset(record.offset + 1)
+        }
+        return ranges
     }
 }
 
