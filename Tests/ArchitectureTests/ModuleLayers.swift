@@ -218,7 +218,7 @@ enum ModuleLayers {
             "RegistryCore", "RegistryServer", "Compression",
             "SQLClient", "NodeTools", "BackupTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
             "Bytes", "Telemetry", "Platform", "Networking", "LogDirectories", "LogStorage",
-            "ServerCore", "ReplicaRecovery", "KRaftServer", "KafkaAPIs",
+            "ServerCore", "ReplicaRecovery", "KRaftServer", "KafkaAPIs", "Coordinators",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",

@@ -58,9 +58,9 @@ package final class EventTable {
         if let path = try fields.flatMap(\.formerPaths).first(
             where: settings.isColumnOfExcludedTable)
         {
+            let table = path.split(separator: ".").dropLast().joined(separator: ".")
             cause =
-                "The rows of \(name) come from the excluded table \(path.split(separator: ".").dropLast().joined(separator: ".")). "
-                + "Exclude the new name too."
+                "The rows of \(name) come from the excluded table \(table). Exclude the new name too."
         } else if let hidden = keyFields.first(where: { key in
             !valueFields.contains { $0.name == key.name && $0.redaction == nil }
         }) {

@@ -16,7 +16,7 @@ final class CatalogSession {
     /// The table of the latest `reload`, which precedes every commit.
     private(set) var lastReloaded: TableIdentifier?
     /// The compaction that has paused. It holds a row group in memory, so no other table's compaction may pause.
-    weak var pausedCompaction: Compaction?
+    weak var pausedCompaction: AnyObject?
     private let context: any PluginContext
     private var lastConflict: ConnectError?
 

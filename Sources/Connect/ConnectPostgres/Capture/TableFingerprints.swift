@@ -115,8 +115,8 @@ struct TableFingerprints {
         (SELECT sum(xmin::text::bigint)::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
         c.relfilenode::text
         """
-    /// The versions of the enum labels and of the composite types' attributes in a column's type, at any depth. A change
-    /// of either changes the text of the column's values without a change event.
+    /// The versions of the enum labels and of the composite types' attributes in a column's type, at any depth. A
+    /// change of either changes the text of the column's values without a change event.
     private static let typeVersionsSQL = """
         CASE WHEN atttypid >= 16384 THEN (WITH RECURSIVE parts(id) AS (SELECT atttypid UNION
                 SELECT part FROM parts JOIN pg_type t ON t.oid = id,
