@@ -115,7 +115,9 @@ def compare(selection: dict[Dimension, list[Operation]], options: argparse.Names
             # The first flush of new logs belongs to their creation.
             idle_seconds = QUICK_IDLE_SECONDS if options.quick else IDLE_SECONDS
             time.sleep(idle_seconds)
-            idle[f"{dimension.usual_size:,} {dimension.name}"] = measure(brokers, functools.partial(sleep, idle_seconds))
+            idle[f"{dimension.usual_size:,} {dimension.name}"] = measure(
+                brokers, functools.partial(sleep, idle_seconds)
+            )
             for operation in operations:
                 name = f"{dimension.name}: {operation.name}"
                 try:
