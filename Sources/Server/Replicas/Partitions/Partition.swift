@@ -73,7 +73,7 @@ package final class Partition {
     /// True while the partition's replication latencies are being measured to detect slow replicas. The partition is
     /// then listed in `ReplicaManager.measuredPartitions`.
     var isMeasured = false
-    var gaugeShare = PartitionGauges.Share()
+    var gaugeShare = GaugeShare()
     var flushPolicy: FlushPolicyState
     /// True after the log directory has failed or the log was closed. Reads and writes then return
     /// `ReplicaManager.offlineReplicaError`.

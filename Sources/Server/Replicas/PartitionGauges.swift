@@ -35,7 +35,7 @@ package final class PartitionGauges {
     private let responseBytes: Gauge
     private let responsesWaiting: Gauge
     private let registry: Metrics
-    private var totals = Counts()
+    private var totals = GaugeShare.Counts()
     /// The number of gauge refreshes between two updates of a log's size, which sums over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
@@ -154,7 +154,7 @@ package final class PartitionGauges {
         var waiting = WaitingPartitions()
         for partition in exchange(&replicaManager.partitionsToRecount, with: []) {
             let isHosted = replicaManager.partitions[partition.key] === partition
-            let counts = isHosted ? Counts(of: partition) : Counts()
+            let counts = isHosted ? GaugeShare.Counts(of: partition) : GaugeShare.Counts()
             totals.replace(partition.gaugeShare.counts, with: counts)
             (partition.gaugeShare.counts, partition.gaugeShare.isListed) = (counts, false)
             updateSizeGauge(of: partition, isHosted: isHosted)
@@ -172,49 +172,6 @@ package final class PartitionGauges {
         } else {
             partition.gaugeShare.size = registry.gauge(MetricCatalog.logSize, topic, index)
             partition.gaugeShare.size?.set(partition.log.size)
-        }
-    }
-
-    /// One partition's share in the gauges.
-    struct Share {
-        /// True while the partition is listed in `ReplicaManager.partitionsToRecount`.
-        var isListed = false
-        fileprivate var counts = Counts()
-        fileprivate var size: Gauge?
-    }
-
-    fileprivate struct Counts {
-        var leaders: Int64 = 0
-        var underReplicated: Int64 = 0
-        var underMinISR: Int64 = 0
-        var atMinISR: Int64 = 0
-        var offline: Int64 = 0
-        var producers: Int64 = 0
-
-        init() {}
-
-        init(of partition: Partition) {
-            if partition.isOffline { offline = 1 }
-            producers = Int64(partition.log.producers?.count ?? 0)
-            guard let inSync = partition.leader?.inSyncReplicas.count,
-                let assigned = partition.leader?.replicas.count,
-                let minimum = partition.leader?.effectiveMinInSync
-            else { return }
-            leaders = 1
-            if inSync < assigned, inSync < assigned - partition.addingReplicaCount {
-                underReplicated = 1
-            }
-            if inSync < minimum { underMinISR = 1 }
-            if inSync == minimum { atMinISR = 1 }
-        }
-
-        mutating func replace(_ old: Counts, with new: Counts) {
-            leaders += new.leaders - old.leaders
-            underReplicated += new.underReplicated - old.underReplicated
-            underMinISR += new.underMinISR - old.underMinISR
-            atMinISR += new.atMinISR - old.atMinISR
-            offline += new.offline - old.offline
-            producers += new.producers - old.producers
         }
     }
 
@@ -255,11 +212,5 @@ extension Partition {
         }
         return "its log has leader epoch \(epoch.rawValue), but the metadata has only "
             + "\(assigned.leaderEpoch.rawValue)"
-    }
-
-    /// The number of replicas that a reassignment is adding. They are not expected to be in sync yet.
-    fileprivate var addingReplicaCount: Int {
-        let state = context.image.topic(key.topicID)?.partition(key.partition)
-        return state?.addingReplicas.count ?? 0
     }
 }
