@@ -46,6 +46,7 @@ final class PostgresSourceTask: VerifiableSourceTask {
     /// The time from which the task may export a `HorizonSnapshot`, or nil if no sink waits for a cut.
     private var nextSnapshotExport: Duration?
     private var nextServerProbe = Duration.zero
+    private var nextLockProbe = Duration.zero
     private var nextCheck = Duration.zero
     private var nextPublicationUpdate = Duration.zero
     /// The end and the duration of the latest attempt to confirm a boundary.
@@ -95,7 +96,7 @@ final class PostgresSourceTask: VerifiableSourceTask {
         try session.stream?.keepAlive()
         try requester.confirmVisibility(if: session.snapshots.source.isStreamVisible)
         try collector.sendHeartbeatIfDue { try session.catalog.connection.executeScript($0) }
-        guard try updatePublicationIfDue(session) else { return }
+        guard try !yieldToDDLIfDue(), try updatePublicationIfDue(session) else { return }
         try checkForMissingChangesIfDue(session)
         let copy = try requester.copies.nextRequest(after: position.snapshots, now: context.uptime)
         {
@@ -242,6 +243,18 @@ final class PostgresSourceTask: VerifiableSourceTask {
         return false
     }
 
+    /// Discards the session if DDL waits for an incremental snapshot, because all queries of that table wait behind the
+    /// DDL. Returns true if the task has discarded the session. The next session resumes the snapshot.
+    @discardableResult
+    private func yieldToDDLIfDue() throws -> Bool {
+        guard let session, context.uptime >= nextLockProbe else { return false }
+        nextLockProbe = context.uptime + Self.serverProbeInterval
+        guard try session.snapshots.source.cancelIfBlockingDDL() else { return false }
+        context.log.info("snapshotInterruptedForDDL")
+        self.session = nil
+        return true
+    }
+
     /// Checks the catalog periodically, because the stream does not report DDL.
     private func checkForMissingChangesIfDue(_ session: CaptureSession) throws {
         let start = context.uptime
@@ -290,6 +303,7 @@ final class PostgresSourceTask: VerifiableSourceTask {
         try sendStatusUpdate {
             try session?.stream?.keepAlive()
             try probeServer()
+            try yieldToDDLIfDue()
         }
     }
 

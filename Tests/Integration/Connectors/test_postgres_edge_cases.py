@@ -29,11 +29,11 @@ class EdgeCases(CaptureTestCase):
                 self.wait(lambda: self.sql(waiter) != first, "the snapshot to give up its wait")
             session.communicate("COMMIT;")
 
-    def prepare_signals(self, name, setup=ITEMS, **settings):
+    def prepare_signals(self, name, setup=ITEMS, rows=30, **settings):
         self.prepare(
             name,
             setup=setup + SIGNALS,
-            rows=30,
+            rows=rows,
             snapshot_mode="no_data",
             signal_data_collection="public.signals",
             **settings,
@@ -53,6 +53,35 @@ class EdgeCases(CaptureTestCase):
         self.prepare_signals("long_lock")
         self.snapshot_during("LOCK TABLE items", outlasts_wait=True)
         self.assertEqual(len(self.wait_for_events(30)), 30)
+
+    def assert_ddl_interrupts_a_slow_snapshot(self, name, pauses=False, **settings):
+        # The snapshot reads slowly until the table has the column `done`. Padding makes the server flush each row.
+        slow = """ALTER TABLE items ADD padding text DEFAULT repeat('x', 9000);
+            CREATE FUNCTION slow() RETURNS bool LANGUAGE sql AS $$ SELECT count(pg_sleep(0.2)) >= 0
+                WHERE NOT EXISTS (SELECT FROM pg_attribute WHERE attname = 'done') $$;"""
+        self.prepare_signals(
+            name, setup=ITEMS + slow, rows=500, database_initial_statements="SET enable_sort = off", **settings
+        )
+        self.sql("""INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.items"],
+            "additional-conditions": [{"data-collection": "public.items", "filter": "slow()"}]}')""")
+        self.wait_for_events(1)
+        if pauses:
+            self.worker.request("PUT", f"/connectors/{name}/pause")
+            self.wait_for_status("PAUSED")
+        self.sql("SET lock_timeout = '20s'; ALTER TABLE items ADD done bool")
+        self.resume_connector()
+        self.assertEqual([event["after"]["id"] for event in self.wait_for_events(500)], list(range(1, 501)))
+
+    def test_ddl_interrupts_an_incremental_snapshot(self):
+        self.assert_ddl_interrupts_a_slow_snapshot("yields")
+
+    def test_ddl_interrupts_the_incremental_snapshot_of_a_paused_connector(self):
+        self.assert_ddl_interrupts_a_slow_snapshot("yields_paused", pauses=True)
+
+    def test_ddl_interrupts_an_incremental_snapshot_while_a_query_of_the_task_waits_behind_the_ddl(self):
+        self.assert_ddl_interrupts_a_slow_snapshot(
+            "yields_waiting", heartbeat_interval_ms=1, heartbeat_action_query="SELECT FROM items LIMIT 0"
+        )
 
     def test_snapshot_has_all_rows_of_a_partition_that_is_rewritten_as_the_snapshot_starts(self):
         self.prepare_signals(

@@ -268,7 +268,7 @@ final class CaptureSession {
     /// Runs `checkForMissingChanges`, but skips the check if a table is locked. Since PostgreSQL 16, the query for
     /// published tables waits for exclusive locks, and that wait would stall the stream during any long DDL statement.
     func checkForMissingChangesUnlessLocked(position: inout CapturePosition) throws {
-        try catalog.connection.executeScript("SET lock_timeout = '1s'")
+        try catalog.limitLockWaits(true)
         do {
             try checkForMissingChanges(position: &position)
         } catch let error as SQLError
@@ -277,7 +277,7 @@ final class CaptureSession {
             context.log.info("completenessCheckPostponed", ["error": error])
             watch.checkWasPostponed()
         }
-        try catalog.connection.executeScript("RESET lock_timeout")
+        try catalog.limitLockWaits(snapshots.source.mayHoldLocks)
     }
 
     /// Processes one snapshot row or one replication message, and waits at most `limit` for the server.
@@ -288,6 +288,7 @@ final class CaptureSession {
             return try processReplayedMessage(reader, position: &position, waiting: limit)
         }
         if let step = try snapshots.step(position: &position, waiting: limit) { return step }
+        try catalog.limitLockWaits(snapshots.source.mayHoldLocks)
         guard let reader else {
             try context.sleep(for: limit)
             return .idle

@@ -36,6 +36,8 @@ final class PostgresCatalog {
     let warnings: TaskWarnings
     /// The task's record of the excluded and masked columns, which all its connections share.
     let hiddenColumns: HiddenColumns
+    /// True while a statement on this connection fails after it has waited a second for a lock.
+    private(set) var limitsLockWaits = false
     private let mapper: TypeMapper
     private var builtInTypes: [UInt32: PostgresType] = [:]
 
@@ -88,6 +90,12 @@ final class PostgresCatalog {
             try connection.executeScript("ROLLBACK")
             throw error
         }
+    }
+
+    func limitLockWaits(_ isLimited: Bool) throws {
+        guard isLimited != limitsLockWaits else { return }
+        try connection.executeScript(isLimited ? "SET lock_timeout = '1s'" : "RESET lock_timeout")
+        limitsLockWaits = isLimited
     }
 
     func isStandby() throws -> Bool {

@@ -11,6 +11,9 @@ internal import SQLClient
 /// 1. The events of the transactions that were visible when the rows were read.
 /// 2. The rows.
 /// 3. The events of all other transactions.
+///
+/// The transaction locks its tables against DDL, and ends only when the task reads on. If a query of the task waited
+/// behind such DDL, PostgreSQL could not detect the deadlock, so the task's waits for locks are limited meanwhile.
 final class PostgresSnapshots: SnapshotSource {
     /// The number of recently streamed transactions that the task remembers, in order to check that each new snapshot
     /// can see them. PostgreSQL can stream a transaction before queries can see it, but only while the commit is still
@@ -42,6 +45,18 @@ final class PostgresSnapshots: SnapshotSource {
     }
 
     var isInTransaction: Bool { decoder.isInTransaction }
+    var mayHoldLocks: Bool { connection != nil }
+
+    /// Cancels the query of an incremental snapshot, and returns true, if another session waits for its lock.
+    /// Closing the connection is not enough, because the server does not notice that while it sorts rows.
+    func cancelIfBlockingDDL() throws -> Bool {
+        guard let reader, reader.request.kind == .incremental else { return false }
+        let query: SQLStatement = """
+            SELECT pg_cancel_backend(\(reader.backendID)::int) WHERE EXISTS (SELECT FROM pg_locks
+                WHERE locktype = 'relation' AND NOT granted AND \(reader.backendID)::int = ANY (pg_blocking_pids(pid)))
+            """
+        return try !catalog.connection.rows(query).isEmpty
+    }
 
     /// Records that the replication stream has reached the start of the transaction `id`.
     func transactionBegan(_ id: UInt32) {
@@ -100,6 +115,7 @@ final class PostgresSnapshots: SnapshotSource {
                 catalog.settings, warnings: catalog.warnings, cancellation: cancellation,
                 hiddenColumns: catalog.hiddenColumns)
         self.connection = connection
+        try catalog.limitLockWaits(true)
         let reader = try SnapshotReader(
             request, tables: tables, exported: exported, catalog: connection, writer: writer)
         // Retry a snapshot that misses a streamed transaction, because its rows would be older than the task's events.

@@ -54,6 +54,8 @@ final class SnapshotReader: SnapshotPart {
     let watermark: LSN
     let request: SnapshotRequest
     var limit = Limit.chunk
+    /// The process ID of the backend that holds the locks of `lockTables`.
+    private(set) var backendID: Int64 = 0
 
     private let catalog: PostgresCatalog
     private let settings: PostgresSettings
@@ -100,7 +102,8 @@ final class SnapshotReader: SnapshotPart {
     /// - Returns: The first table that DDL has changed since the snapshot's transaction began, or nil if no table has
     ///   changed. If a table has changed, do not use the transaction, because the table may appear empty in it.
     func lockTables() throws -> TableName? {
-        try catalog.connection.executeScript("SET LOCAL lock_timeout = '10s'")
+        let query: SQLStatement = "SELECT pg_backend_pid(), set_config('lock_timeout', '10s', true)"
+        backendID = try catalog.connection.row(query, count: 2)[0].integer ?? 0
         return try remaining.prefix(request.kind == .incremental ? 1 : .max).first {
             try !catalog.lockIfUnchanged($0)
         }?.name
