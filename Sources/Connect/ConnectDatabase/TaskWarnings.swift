@@ -4,12 +4,15 @@ package import ConnectAPI
 package final class TaskWarnings {
     private struct WarningGroup {
         let event: String
+        let listsSubjects: Bool
         var entries: [(subject: String, text: String)] = []
 
         /// The latest warning and the number of earlier warnings, for the task's status. It is nil without warnings.
         var summary: String? {
             let others = entries.count - 1
-            let suffix = others > 0 ? " The log has \(others) more under \(event)." : ""
+            let subjects = listsSubjects ? entries.dropLast().map(\.subject) : []
+            let list = subjects.isEmpty ? "" : ", about " + subjects.joined(separator: ", ")
+            let suffix = others > 0 ? " The log has \(others) more under \(event)\(list)." : ""
             return entries.last.map { $0.text + suffix }
         }
     }
@@ -46,10 +49,15 @@ package final class TaskWarnings {
     ///
     /// - Parameter event: the kind of the warning, which is its name in the log.
     /// - Parameter text: complete sentences that state the subject, the problem and the remedy.
-    package func set(_ event: String, about subject: String = "", _ text: String?) {
+    /// - Parameter listsSubjects: whether the task's status also names the subjects of the kind's earlier warnings.
+    package func set(
+        _ event: String, about subject: String = "", _ text: String?, listsSubjects: Bool = false
+    ) {
         if text != nil { onWarning?(event, subject) }
         let kind = kinds.firstIndex { $0.event == event } ?? kinds.count
-        if kind == kinds.count { kinds.append(WarningGroup(event: event)) }
+        if kind == kinds.count {
+            kinds.append(WarningGroup(event: event, listsSubjects: listsSubjects))
+        }
         let index = kinds[kind].entries.firstIndex { $0.subject == subject }
         guard text != index.map({ kinds[kind].entries[$0].text }) else { return }
         if let index { kinds[kind].entries.remove(at: index) }

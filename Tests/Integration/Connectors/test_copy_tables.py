@@ -54,7 +54,9 @@ class Tables:
         self.sql(f"{self.LENIENT} INSERT INTO early VALUES (2, {', '.join(odd)})")
         copy = self.follow()
         self.sql(f"{self.LENIENT} INSERT INTO late VALUES (2, {', '.join(odd)})")
-        copy.wait_for("late.c0 is stored as text")
+        for column in columns:
+            copy.wait_for(f"late.{column}")
+        self.assertRegex(copy.output, r"late\.c\d is stored as text")
         eventually(lambda: self.start("--verify").process.wait() == 0, lambda: copy.output)
         self.assertEqual(copy.interrupt(), 0)
         self.sql(f"{self.LENIENT} UPDATE late SET id = id + 2")

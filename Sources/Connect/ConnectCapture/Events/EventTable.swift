@@ -42,7 +42,8 @@ package final class EventTable {
             warnings.set(
                 "columnWidened", about: "\(name).\(field.name)",
                 "The column \(name).\(field.name) is stored as \(field.schema.kind == .string ? "text" : "a number"), "
-                    + "because Iceberg's type for \(field.type.name) cannot hold all its values, or cannot be a key."
+                    + "because Iceberg's type for \(field.type.name) cannot hold all its values, or cannot be a key.",
+                listsSubjects: true
             )
         }
         if settings.copiesTables, topic.utf8.count > SourceTopicName.lengthMax {
