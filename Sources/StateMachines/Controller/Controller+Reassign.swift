@@ -138,6 +138,7 @@ extension MetadataImage {
     public func reassignments(
         of wanted: [TopicPartition]?
     ) -> [(partition: TopicPartition, state: PartitionImage)] {
+        guard partitionCounts.reassigning > 0 else { return [] }
         var found: [(partition: TopicPartition, state: PartitionImage)] = []
         func collect(_ name: TopicPartition, _ state: PartitionImage?) {
             guard let state, state.isReassigning else { return }

@@ -72,6 +72,7 @@ struct ImageIndexTests {
             generator.image.forEachPartition { all.append($2) }
             let counts = generator.image.partitionCounts
             #expect(counts.all == all.count)
+            #expect(counts.reassigning == all.count { $0.isReassigning })
             #expect(counts.leaderless == all.count { $0.leader == nil })
             #expect(counts.withoutPreferredLeader == all.count { $0.leader != $0.preferredLeader })
         }
