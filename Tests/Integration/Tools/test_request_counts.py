@@ -42,7 +42,7 @@ class RequestCounts(unittest.TestCase):
     def call_until_successful(self, api, version, **fields):
         until(lambda: not error_codes(self.client.call(api, version, **fields)), f"{api} succeeds")
 
-    def test_consumer_groups_are_described_and_deleted_in_batches(self):
+    def test_consumer_groups_are_described_reset_and_deleted_in_batches(self):
         self.call_until_successful("FindCoordinator", 4, CoordinatorKeys=GROUPS)
         for offset, group in enumerate(GROUPS):
             self.call_until_successful("OffsetCommit", 8, **commit_fields(group, "input", {0: offset}))
@@ -51,6 +51,13 @@ class RequestCounts(unittest.TestCase):
         expected = [[group, "input", "0", str(n), str(RECORDS), str(RECORDS - n)] for n, group in enumerate(GROUPS)]
         self.assertEqual(rows, expected)
         for api in "DescribeGroups", "OffsetFetch", "ListOffsets", "FindCoordinator":
+            self.assertIn(requests[api], range(1, 15), api)
+
+        reset = "--reset-offsets", "--all-groups", "--topic=input", "--shift-by=100", "--export"
+        output, requests = self.tool("consumer-groups", *reset)
+        expected = [f"{group},input,0,{min(n + 100, RECORDS)}" for n, group in enumerate(GROUPS)]
+        self.assertEqual([line for line in output.splitlines() if line.startswith("group-")], expected)
+        for api in "DescribeGroups", "OffsetFetch", "ListOffsets", "FindCoordinator", "Metadata":
             self.assertIn(requests[api], range(1, 15), api)
 
         selection = [f"--group={group}" for group in [*GROUPS, "absent"]]
@@ -84,3 +91,11 @@ class RequestCounts(unittest.TestCase):
         # One request is for the broker's throttle, and the node also counts each request that it has forwarded.
         self.assertLessEqual(requests["IncrementalAlterConfigs"], 4)
         until(lambda: "throttled" not in self.tool("topics", "--describe")[0], "the throttles are cleared")
+
+    def test_topics_get_partitions_with_one_request_although_one_of_them_has_too_many(self):
+        for number in range(10):
+            self.client.create_topic(f"grown-{number}", partitions=1 if number else 3)
+        _, requests = self.tool("topics", "--alter", "--topic", "grown-.*", "--partitions", "2", check=False)
+        self.assertLessEqual(requests["CreatePartitions"], 2)
+        described = "topics", "--describe", "--topic", "grown-.*"
+        until(lambda: self.tool(*described)[0].count("PartitionCount: 2") == 9, "the other topics have grown")

@@ -151,25 +151,38 @@ extension Admin {
     public func createPartitions(
         of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {
+        try await createPartitions(of: [(topic, assignment)], count: count)
+    }
+
+    /// Increases the partition counts of topics with one request, and throws the first error. Topics succeed or fail
+    /// independently.
+    public func createPartitions(
+        of topics: [(name: Identifier, assignment: [[BrokerID]]?)], count: Int32
+    ) async throws(ClientError) {
         var changes: [Identifier: TopicOperationRetryState] = [:]
-        try await retrying("adding partitions to \(topic)") { limit throws(ClientError) -> Void in
+        var pending = topics
+        let subject = topics.count == 1 ? "\(topics[0].name)" : "\(topics.count) topics"
+        try await retrying("adding partitions to \(subject)") { limit throws(ClientError) -> Void in
             let remaining = try await loadInitialTopicStates(
-                .addPartitions(total: Int(count)), of: [topic], in: &changes, within: limit)
-            var entry = CreatePartitionsRequest.CreatePartitionsTopic()
-            entry.name = topic
-            entry.count = count
-            entry.assignments = assignment?.map { brokers in
-                CreatePartitionsRequest.CreatePartitionsAssignment(
-                    brokerIDs: brokers.map(\.rawValue))
-            }
+                .addPartitions(total: Int(count)), of: topics.map(\.name), in: &changes,
+                within: limit)
             var request = CreatePartitionsRequest()
             request.timeoutMs = LoopAdmin.serverTimeout(remaining)
-            request.topics = [entry]
+            request.topics = pending.map { name, assignment in
+                .init(
+                    name: name, count: count,
+                    assignments: assignment?.map { .init(brokerIDs: $0.map(\.rawValue)) })
+            }
             let response = try await send(request, to: .controller, within: remaining)
-            for result in response.message.results {
-                changes[topic]?.record(result.errorCode, afterLostResponse: response.isRetry)
-                if changes[topic]?.mayBeCausedByEarlierAttempt(result.errorCode) == true,
-                    try await fetchTopicStates(of: [topic], within: remaining)[topic]
+            let results = response.message.results
+            for result in results {
+                changes[result.name]?.record(result.errorCode, afterLostResponse: response.isRetry)
+            }
+            let grown = Set(results.filter { $0.errorCode == .none }.map(\.name))
+            pending.removeAll { grown.contains($0.name) }
+            for result in results {
+                if changes[result.name]?.mayBeCausedByEarlierAttempt(result.errorCode) == true,
+                    try await fetchTopicStates(of: [result.name], within: remaining)[result.name]
                         == .partitions(Int(count))
                 {
                     continue

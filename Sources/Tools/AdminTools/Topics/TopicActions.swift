@@ -117,13 +117,12 @@ enum TopicActions {
         }
         var placed: [[BrokerID]]?
         if let text = arguments.value("replica-assignment") { placed = try assignment(text) }
-        for topic in try await selectedTopics(arguments, admin, host.output) {
-            // The assignment lists all partitions, but existing partitions keep their replicas.
-            let new = placed.map { Array($0.dropFirst(topic.partitions.count)) }
-            try await requireSuccess(
-                await admin.createPartitions(
-                    of: topic.name, count: count, assignment: new))
+        // The assignment lists all partitions, but existing partitions keep their replicas.
+        let topics = try await selectedTopics(arguments, admin, host.output).map { topic in
+            (topic.name, placed.map { Array($0.dropFirst(topic.partitions.count)) })
         }
+        guard !topics.isEmpty else { return }
+        try await requireSuccess(await admin.createPartitions(of: topics, count: count))
     }
 
     private static func changeReplicationFactor(

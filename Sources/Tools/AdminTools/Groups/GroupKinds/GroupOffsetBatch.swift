@@ -13,7 +13,7 @@ struct GroupOffsetBatch {
 
     /// Loads the log offsets after the committed offsets, so that no lag is negative.
     ///
-    /// - Parameter assignments: The partitions that the members of each group have.
+    /// - Parameter assignments: The partitions that each group needs, besides those with a committed offset.
     init(
         assignments: [Identifier: [TopicPartition]], specs: [OffsetSpec], _ admin: Admin
     ) async throws(ToolFailure) {
@@ -38,6 +38,18 @@ struct GroupOffsetBatch {
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         if committed[group] != nil, let offsets = logOffsets[spec] { return offsets }
         return try await Self.lookUpOffsets(partitions, spec, admin)
+    }
+
+    /// Returns the log offsets of `partitions`, or nil if the batch lacks one of them.
+    func loadedOffsets(_ spec: OffsetSpec, of partitions: [TopicPartition]) -> [TopicPartition:
+        Offset]?
+    {
+        var found: [TopicPartition: Offset] = [:]
+        for partition in partitions {
+            guard let offset = logOffsets[spec]?[partition] else { return nil }
+            found[partition] = offset
+        }
+        return found
     }
 
     private static func lookUpOffsets(

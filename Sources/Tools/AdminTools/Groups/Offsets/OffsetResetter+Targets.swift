@@ -15,6 +15,7 @@ extension OffsetResetter {
         _ committed: [TopicPartition: CommittedOffset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
         guard arguments.has("topic") else { return committed.keys.sorted() }
+        if let namedPartitions { return namedPartitions }
         return try await Self.resolveExistingPartitions(arguments.identifiers("topic"), admin)
     }
 
@@ -23,10 +24,10 @@ extension OffsetResetter {
         _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         switch method {
-        case .earliest: return try await Self.listOffsets(partitions, .earliest, admin)
-        case .latest: return try await Self.listOffsets(partitions, .latest, admin)
+        case .earliest: return try await logOffsets(partitions, .earliest, admin)
+        case .latest: return try await logOffsets(partitions, .latest, admin)
         case .current:
-            var found = try await Self.listOffsets(
+            var found = try await logOffsets(
                 partitions.filter { committed[$0] == nil }, .latest, admin)
             for partition in partitions {
                 if let offset = committed[partition] { found[partition] = offset.offset }
@@ -49,12 +50,13 @@ extension OffsetResetter {
             return try await clampToLogRange(shifted, admin)
         case .time(let time): return try await offsetsForTime(time, partitions, admin)
         case .duration(let length):
-            let now = await admin.wallTime()
-            return try await offsetsForTime(
-                Timestamp(max(0, Self.saturatingSum(now.rawValue, -length.inMilliseconds))),
-                partitions, admin)
+            return try await offsetsForTime(Self.time(ago: length, admin), partitions, admin)
         case .file: return [:]
         }
+    }
+
+    static func time(ago length: Duration, _ admin: Admin) async -> Timestamp {
+        Timestamp(max(0, saturatingSum(await admin.wallTime().rawValue, -length.inMilliseconds)))
     }
 
     /// Adds two numbers and saturates on overflow.
@@ -67,14 +69,14 @@ extension OffsetResetter {
     private func offsetsForTime(
         _ time: Timestamp, _ partitions: [TopicPartition], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        var found = try await Self.listOffsets(partitions, .timestamp(time), admin)
+        var found = try await logOffsets(partitions, .timestamp(time), admin)
         let without = partitions.filter { found[$0] == Offset.none }
         for partition in without {
             host.output.line(
                 "\nWarn: Partition \(partition.partition) from topic \(partition.topic) is empty. "
                     + "Falling back to latest known offset.")
         }
-        let ends = try await Self.listOffsets(without, .latest, admin)
+        let ends = try await logOffsets(without, .latest, admin)
         found.merge(ends) { _, end in end }
         return found
     }
@@ -84,8 +86,8 @@ extension OffsetResetter {
         _ offsets: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         let partitions = offsets.keys.sorted()
-        let starts = try await Self.listOffsets(partitions, .earliest, admin)
-        let ends = try await Self.listOffsets(partitions, .latest, admin)
+        let starts = try await logOffsets(partitions, .earliest, admin)
+        let ends = try await logOffsets(partitions, .latest, admin)
         var clamped = offsets
         for partition in partitions {
             guard let start = starts[partition], let end = ends[partition] else { continue }
@@ -99,6 +101,13 @@ extension OffsetResetter {
             clamped[partition] = nearest
         }
         return clamped
+    }
+
+    private func logOffsets(
+        _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
+    ) async throws(ToolFailure) -> [TopicPartition: Offset] {
+        if let offsets = batch.loadedOffsets(spec, of: partitions) { return offsets }
+        return try await Self.listOffsets(partitions, spec, admin)
     }
 
     /// Lists the offsets of the partitions. Throws if the lookup fails for any partition.

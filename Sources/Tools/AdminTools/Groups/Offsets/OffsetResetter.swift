@@ -42,7 +42,11 @@ package struct OffsetResetter {
 
     let arguments: Arguments
     let host: ToolContext
-    let method: ResetStrategy
+    private(set) var method: ResetStrategy
+    /// The offsets of the groups that `run` is resetting.
+    private(set) var batch = GroupOffsetBatch()
+    /// The partitions of `--topic`, once `run` has resolved them.
+    private(set) var namedPartitions: [TopicPartition]?
 
     private static let methods = [
         "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime",
@@ -100,10 +104,14 @@ package struct OffsetResetter {
         }
         let groups = try await handler.kind.selectedGroups(arguments, admin)
         let plans = try filePlans(groups)
-        var plan: Plan = []
-        for group in groups {
+        var (plan, resetter, handler) = (Plan(), self, handler)
+        for (position, group) in groups.enumerated() {
+            if let ids = groups.groupBatch(startingAt: position), ids.count > 1 {
+                await handler.loadStates(of: ids, admin)
+                try await resetter.loadOffsets(of: ids, plans, admin)
+            }
             guard try await isInactive(group, admin, handler),
-                let offsets = try await offsets(of: group, plans, admin, handler)
+                let offsets = try await resetter.offsets(of: group, plans, admin, handler)
             else { continue }
             if arguments.has("execute") {
                 try await set(offsets, group, admin)
@@ -125,6 +133,27 @@ package struct OffsetResetter {
         return isFileUnused ? ExitCode.failure : ExitCode.success
     }
 
+    /// Loads the committed offsets of groups, and the log offsets that the reset strategy needs for them.
+    private mutating func loadOffsets(
+        of groups: [Identifier], _ plans: [Identifier: [TopicPartition: Offset]]?, _ admin: Admin
+    ) async throws(ToolFailure) {
+        if case .duration(let length) = method {
+            method = .time(await Self.time(ago: length, admin))
+        }
+        let specs: [OffsetSpec] =
+            switch method {
+            case .earliest: [.earliest]
+            case .latest, .current: [.latest]
+            case .time(let time): [.timestamp(time), .latest]
+            case .offset, .shift, .file, .duration: [.earliest, .latest]
+            }
+        let named = try await selectedPartitions([:], admin)
+        if arguments.has("topic") { namedPartitions = named }
+        let needed = groups.map { ($0, plans?[$0]?.keys.sorted() ?? named) }
+        batch = try await GroupOffsetBatch(
+            assignments: Dictionary(needed) { $1 }, specs: specs, admin)
+    }
+
     /// Returns a group's target offsets, taken from the `--from-file` plan or computed from the group's committed
     /// offsets. Prints an error and returns nil if the group cannot be reset.
     private func offsets(
@@ -139,7 +168,7 @@ package struct OffsetResetter {
             return try await plannedOffsets(mine, admin)
         }
         let committed = try await requireSuccess(
-            await handler.committed(by: group, admin), errorPrefix: "Error: ")
+            await handler.committed(by: group, in: batch, admin), errorPrefix: "Error: ")
         let wanted = try await selectedPartitions(committed, admin)
         if let objection = handler.rejectionReason(for: wanted, of: group, committed: committed) {
             host.output.line("\nError: \(objection)")
@@ -152,8 +181,10 @@ package struct OffsetResetter {
     func plannedOffsets(
         _ plan: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        _ = try await Self.resolveExistingPartitions(
-            plan.keys.sorted().map { "\($0.topic):\($0.partition)" }, admin)
+        if batch.loadedOffsets(.latest, of: Array(plan.keys)) == nil {
+            _ = try await Self.resolveExistingPartitions(
+                plan.keys.sorted().map { "\($0.topic):\($0.partition)" }, admin)
+        }
         return try await clampToLogRange(plan, admin)
     }
 

@@ -178,19 +178,25 @@ struct StreamsGroupOffsetResetHandler: GroupOffsetResetHandler {
     let kind = GroupKind.streams
     let arguments: Arguments
     let host: ToolContext
+    var states: [Identifier: String] = [:]
+
+    mutating func loadStates(of groups: [Identifier], _ admin: Admin) async {
+        states = await admin.describeStreamsGroups(groups).mapValues(\.state)
+    }
 
     func state(of group: Identifier, _ admin: Admin) async throws(ClientError) -> String {
-        try await admin.describeStreamsGroup(group).state
+        if let state = states[group] { return state }
+        return try await admin.describeStreamsGroup(group).state
     }
 
     /// Returns the group's committed offsets. With `--all-input-topics`, returns only those of source topics, so that
     /// internal topics are reset only if the user specifies them.
     func committed(
-        by group: Identifier, _ admin: Admin
+        by group: Identifier, in batch: GroupOffsetBatch, _ admin: Admin
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
         arguments.has("all-input-topics")
             ? try await admin.listStreamsInputOffsets(group)
-            : try await admin.listGroupOffsets(group)
+            : try await batch.committedOffsets(of: group, admin)
     }
 
     func rejectionReason(
