@@ -51,24 +51,24 @@ class Hiding:
 class WithPostgreSQL(Hiding, PostgreSQLCopyTestCase):
     DROP_KEY, RETYPE = "DROP CONSTRAINT people_pkey", "ALTER pin TYPE int USING pin::int"
 
-    def test_the_flags_of_a_table_apply_to_its_partitions_and_heirs(self):
+    def test_the_flags_of_a_table_apply_to_its_partitions_and_child_tables(self):
         for name in "vault", "people":
             self.sql(f"""CREATE TABLE {name} (id int PRIMARY KEY, pin text) PARTITION BY RANGE (id);
                 CREATE TABLE {name}1 PARTITION OF {name} FOR VALUES FROM (0) TO (9);
                 CREATE TABLE old_{name} (id int PRIMARY KEY, pin text);
-                CREATE TABLE heir_{name} (PRIMARY KEY (id)) INHERITS (old_{name});
-                INSERT INTO {name} VALUES (1, 'secret'); INSERT INTO heir_{name} VALUES (1, 'secret')""")
+                CREATE TABLE child_{name} (PRIMARY KEY (id)) INHERITS (old_{name});
+                INSERT INTO {name} VALUES (1, 'secret'); INSERT INTO child_{name} VALUES (1, 'secret')""")
         self.assertIn("its rows belong to public.vault", self.run_copy("--exclude-table", "vault1", code=1))
         copy = self.follow("--exclude-table", "vault,old_vault", "--mask-column", "people.pin,old_people.pin")
         self.assertNotIn("Warning", copy.output)
         self.assertEqual(
-            {path.name for path in (self.lake / "public").iterdir()}, {"people", "old_people", "heir_people"}
+            {path.name for path in (self.lake / "public").iterdir()}, {"people", "old_people", "child_people"}
         )
-        self.sql("""INSERT INTO heir_vault VALUES (2, 'secret'); INSERT INTO vault VALUES (2, 'secret');
+        self.sql("""INSERT INTO child_vault VALUES (2, 'secret'); INSERT INTO vault VALUES (2, 'secret');
             ALTER TABLE people DETACH PARTITION people1; ALTER TABLE vault DETACH PARTITION vault1""")
         copy.wait_for("public.people1: following")
         copy.wait_for("come from the excluded table public.vault")
-        for name in "people1", "heir_people":
+        for name in "people1", "child_people":
             self.assertEqual(self.copied(name)[1], [["1", "********"]])
         self.assert_no_secret(copy.output)
 

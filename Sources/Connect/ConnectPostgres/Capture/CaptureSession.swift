@@ -59,7 +59,7 @@ final class CaptureSession {
             writer: writer, warnings: warnings, previousCommit: nil,
             reselector: reselector
         ) { relation in
-            guard try catalog.heirsOfExcludedTables(among: [relation.id]).isEmpty else {
+            guard try catalog.descendantsOfExcludedTables(among: [relation.id]).isEmpty else {
                 return nil
             }
             var relation = relation

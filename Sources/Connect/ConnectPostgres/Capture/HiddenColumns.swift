@@ -6,7 +6,7 @@ internal import TextFormats
 
 /// The record of the columns that the settings exclude or mask. The settings select columns by name, but this record
 /// identifies a column by its table's OID and its number, so that the column stays hidden after a rename. A column is
-/// also hidden in the table's partitions and other heirs, even after they are detached. The offset stores the record.
+/// also hidden in the table's partitions and child tables, even after they are detached. The offset stores the record.
 final class HiddenColumns {
     /// A row of the catalog `pg_attribute`.
     struct Attribute {

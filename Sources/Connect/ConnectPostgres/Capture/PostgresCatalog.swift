@@ -118,7 +118,7 @@ final class PostgresCatalog {
                 AND n.nspname NOT IN ('pg_catalog', 'information_schema')
             """
         let rows = try connection.rows(query, count: 10)
-        let heirs = try heirsOfExcludedTables(among: rows.map { $0[0].objectID })
+        let descendants = try descendantsOfExcludedTables(among: rows.map { $0[0].objectID })
         return rows.map { row in
             Table(
                 id: row[0].objectID,
@@ -126,7 +126,7 @@ final class PostgresCatalog {
                 isPartitioned: row[3].isTrue, isPartition: row[4].isTrue, isUnlogged: row[5].isTrue,
                 hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40),
                 modifiedRows: row[9].integer ?? 0, rootID: row[8].objectID,
-                hasExcludedAncestor: heirs.contains(row[0].objectID))
+                hasExcludedAncestor: descendants.contains(row[0].objectID))
         }.sorted { $0.name < $1.name }
     }
 

@@ -175,7 +175,7 @@ final class CopyMonitor {
             sink.tables.filter { $0.state == .stopped }.flatMap(\.partitions).map(\.topic))
         let candidates = stopped.sorted().compactMap { topic -> (topic: String, table: String)? in
             guard let name = sourceTable(of: topic), tables[name]?.hasFailed == true,
-                idleSince[name].map({ context.uptime - $0 > Self.retryGrace }) == true,
+                isIdle(name, longerThan: Self.retryGrace),
                 checks.withState({ $0.tracker.stopReasons[name] == nil })
             else { return nil }
             return (topic, name)
@@ -200,7 +200,7 @@ final class CopyMonitor {
         lookedUp = lookedUp.filter { tables[$0]?.state == .waiting }
         for (name, topic) in topicNames
         where tables[name]?.state == .waiting
-            && idleSince[name].map({ context.uptime - $0 > Self.lookupDelay }) == true
+            && isIdle(name, longerThan: Self.lookupDelay)
             && committed.offsets[topic] ?? 0 > 0 && !lookedUp.contains(name)
         {
             guard let table = plan.table(ofTopic: topic) else { continue }
@@ -218,7 +218,7 @@ final class CopyMonitor {
     ) {
         for status in sink.tables where status.state == .incomplete && status.copyRequest == nil {
             guard let name = status.partitions.first.flatMap({ sourceTable(of: $0.topic) }),
-                idleSince[name].map({ context.uptime - $0 > Self.lookupDelay }) == true
+                isIdle(name, longerThan: Self.lookupDelay)
             else { continue }
             checks.withState { $0.tracker.requestCopy(of: name) }
             idleSince[name] = nil
@@ -264,6 +264,10 @@ final class CopyMonitor {
     }
 
     // MARK: States
+
+    private func isIdle(_ table: String, longerThan limit: Duration) -> Bool {
+        idleSince[table].map { context.uptime - $0 > limit } ?? false
+    }
 
     private func sourceTable(of topic: String) -> String? {
         SourceTopicName.table(ofTopic: topic, prefix: plan.name).map { "\($0.schema).\($0.table)" }
