@@ -390,12 +390,14 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(self.tool("get-offsets", "--topic", topic).stdout, f"{topic}:0:2\n")
 
     def test_console_tools_preserve_a_bulk_load_whose_batches_exceed_the_limit_of_the_topic(self):
-        topic = "console-bulk"
-        self.cluster.create_topic(topic, max_message_bytes=20_000)
         lines = "".join(f"{number}\t{'x' * (number % 200)}\n" for number in range(20_000))
-        self.tool("console-producer", "--topic", topic, "--reader-property", "parse.key=true", input=lines, check=True)
-        options = ["--from-beginning", "--max-messages", "20000", "--formatter-property", "print.key=true"]
-        self.assertTrue(self.tool("console-consumer", "--topic", topic, *options).stdout == lines)
+        for acks in "all", "0":
+            topic = f"console-bulk-{acks}"
+            self.cluster.create_topic(topic, max_message_bytes=20_000)
+            options = ["--reader-property", "parse.key=true", "--request-required-acks", acks]
+            self.tool("console-producer", "--topic", topic, *options, input=lines, check=True)
+            options = ["--from-beginning", "--max-messages", "20000", "--formatter-property", "print.key=true"]
+            self.assertTrue(self.tool("console-consumer", "--topic", topic, *options).stdout == lines, acks)
 
     def test_console_producer_flushes_buffered_records_on_sigint(self):
         topic = self.topic()

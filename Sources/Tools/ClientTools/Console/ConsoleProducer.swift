@@ -5,6 +5,7 @@ internal import Model
 internal import Platform
 internal import Records
 internal import Synchronization
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-console-producer` tool, which produces each line of standard input as a record.
@@ -63,9 +64,12 @@ package enum ConsoleProducer: Tool {
         var settings = ProducerConfiguration()
         // With `--sync`, only one record is in flight at a time, so lingering cannot fill a batch.
         settings.linger = arguments.has("sync") ? .zero : .milliseconds(1000)
-        settings.batchBytes = Self.batchBytes
         try settings.apply(properties)
         try apply(arguments, &settings, &client)
+        // Without a response, the producer would not split a batch that is too large for the topic.
+        if settings.acks != .none, !arguments.has("batch-size"), properties["batch.size"] == nil {
+            settings.batchBytes = Self.batchBytes
+        }
         // Check the cluster and the topic first, so that the tool fails before the user types any input.
         let admin = try await host.admin(arguments)
         try await admin.requireTopic(try arguments.requiredIdentifier("topic"))
@@ -138,7 +142,7 @@ package enum ConsoleProducer: Tool {
     }
 
     private static func input() async throws(ToolFailure) -> SharedBytes {
-        do { return try await StandardStreams.readOnThread(atMost: readBytes) } catch {
+        do { return try await StandardStreams.readAsynchronously(atMost: readBytes) } catch {
             throw .failed("standard input cannot be read: \(error.reason)")
         }
     }

@@ -15,7 +15,7 @@ package func pause(for duration: Duration) async -> Bool {
 extension StandardStreams {
     /// Reads standard input, on a separate thread if the read has to wait. A blocking read on the cooperative pool
     /// would stop every other task on a machine with one processor, including the health monitor.
-    package static func readOnThread(atMost limit: Int) async throws(Errno) -> SharedBytes {
+    package static func readAsynchronously(atMost limit: Int) async throws(Errno) -> SharedBytes {
         if hasInput { return try read(atMost: limit) }
         let result: Result<SharedBytes, Errno> = await withCheckedContinuation { continuation in
             do throws(Errno) {
