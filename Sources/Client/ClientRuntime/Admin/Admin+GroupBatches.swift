@@ -43,8 +43,11 @@ extension Admin {
 
     /// Looks up the coordinators of the groups, and calls `operation` with the groups of each coordinator. Returns the
     /// successful results. For a single group, this method sends nothing, because a batch would save no request.
+    ///
+    /// - Parameter isRepeatable: False if a repetition would fail after an attempt that has taken effect. The attempt
+    ///   then has the whole time limit of an operation.
     func sendToCoordinators<Value>(
-        of ids: [Identifier],
+        of ids: [Identifier], isRepeatable: Bool = true,
         _ operation: (_ ids: [Identifier], _ coordinator: NodeDescription, _ limit: Duration)
             async throws(ClientError) -> [Identifier: Result<Value, ClientError>]
     ) async -> [Identifier: Value] {
@@ -55,7 +58,8 @@ extension Admin {
             for start in stride(from: 0, to: ids.count, by: Self.groupsPerRequest) {
                 let batch = Array(ids[start...].prefix(Self.groupsPerRequest))
                 for (node, ids) in try await groupedByCoordinator(batch, within: limit) {
-                    let results = try await operation(ids, node, limit)
+                    let results = try await operation(
+                        ids, node, isRepeatable ? limit : configuration.operationTimeout)
                     values.merge(results.compactMapValues(\.value)) { $1 }
                 }
             }

@@ -170,7 +170,7 @@ extension Admin {
     public func deleteGroups(
         _ ids: [Identifier]
     ) async -> [(id: Identifier, failure: ClientError?)] {
-        let deleted = await sendToCoordinators(of: ids, delete)
+        let deleted = await sendToCoordinators(of: ids, isRepeatable: false, delete)
         var results: [(id: Identifier, failure: ClientError?)] = []
         for id in ids {
             do {

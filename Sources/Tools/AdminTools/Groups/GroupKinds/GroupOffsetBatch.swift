@@ -13,12 +13,18 @@ struct GroupOffsetBatch {
 
     /// Loads the log offsets after the committed offsets, so that no lag is negative.
     ///
-    /// - Parameter assignments: The partitions that each group needs, besides those with a committed offset.
+    /// - Parameter assignments: The partitions that each group needs.
+    /// - Parameter addsCommitted: Whether each group also needs the partitions for which it has a committed offset.
     init(
-        assignments: [Identifier: [TopicPartition]], specs: [OffsetSpec], _ admin: Admin
+        assignments: [Identifier: [TopicPartition]], addsCommitted: Bool = true,
+        specs: [OffsetSpec], _ admin: Admin
     ) async throws(ToolFailure) {
         committed = await admin.listOffsets(ofGroups: assignments.keys.sorted())
-        let partitions = Set(committed.flatMap { $1.keys + assignments[$0, default: []] }).sorted()
+        let partitions = Set(
+            committed.flatMap {
+                assignments[$0, default: []] + (addsCommitted ? Array($1.keys) : [])
+            }
+        ).sorted()
         for spec in specs where !partitions.isEmpty {
             logOffsets[spec] = try await Self.lookUpOffsets(partitions, spec, admin)
         }

@@ -106,7 +106,7 @@ package struct OffsetResetter {
         let plans = try filePlans(groups)
         var (plan, resetter, handler) = (Plan(), self, handler)
         for (position, group) in groups.enumerated() {
-            if let ids = groups.groupBatch(startingAt: position), ids.count > 1 {
+            if let ids = groups.groupBatch(startingAt: position) {
                 await handler.loadStates(of: ids, admin)
                 try await resetter.loadOffsets(of: ids, plans, admin)
             }
@@ -137,6 +137,8 @@ package struct OffsetResetter {
     private mutating func loadOffsets(
         of groups: [Identifier], _ plans: [Identifier: [TopicPartition: Offset]]?, _ admin: Admin
     ) async throws(ToolFailure) {
+        batch = GroupOffsetBatch()
+        guard groups.count > 1 else { return }
         if case .duration(let length) = method {
             method = .time(await Self.time(ago: length, admin))
         }
@@ -151,7 +153,8 @@ package struct OffsetResetter {
         if arguments.has("topic") { namedPartitions = named }
         let needed = groups.map { ($0, plans?[$0]?.keys.sorted() ?? named) }
         batch = try await GroupOffsetBatch(
-            assignments: Dictionary(needed) { $1 }, specs: specs, admin)
+            assignments: Dictionary(needed) { $1 },
+            addsCommitted: plans == nil && namedPartitions == nil, specs: specs, admin)
     }
 
     /// Returns a group's target offsets, taken from the `--from-file` plan or computed from the group's committed
