@@ -1,9 +1,9 @@
 internal import ServerCore
 
-/// The requests to rewrite the checkpoint files for which no log is blocked.
+/// The checkpoint requests that block no log.
 ///
 /// Each checkpoint file lists all logs of its directory, so the cost of a rewrite grows with the number of logs. These
-/// requests therefore wait for a delay that grows equally, and then share one rewrite.
+/// requests therefore wait for a delay that is proportional to that number, and then share one rewrite.
 struct DeferredCheckpoints {
     private static let delayPerEntry = Duration.microseconds(200)
     private static let delayMax = Duration.seconds(5)
@@ -22,7 +22,8 @@ struct DeferredCheckpoints {
     }
 
     /// Records that a periodic high watermark checkpoint is about to list the new logs, which need no other entry.
-    mutating func highWatermarkCheckpointBegan() { reasons.remove(.newLog) }
+    /// Returns true if that checkpoint replaces a request.
+    mutating func highWatermarkCheckpointBegan() -> Bool { reasons.remove(.newLog) != nil }
 
     /// Returns true if the caller must rewrite the checkpoint files now.
     mutating func delayElapsed() -> Bool {

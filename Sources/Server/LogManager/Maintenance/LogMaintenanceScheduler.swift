@@ -140,14 +140,18 @@ package final class LogMaintenanceScheduler {
     /// Writes the high watermark checkpoint of each log directory whose previous checkpoint has finished. Checkpoints
     /// delay the syncs of produced records, so they may use at most a fifth of a slow disk's time.
     private func checkpointHighWatermarks() {
-        deferred.highWatermarkCheckpointBegan()
+        let listsNewLogs = deferred.highWatermarkCheckpointBegan()
         collectOffsets([.highWatermark], for: directories) { scheduler, gathered in
             let began = scheduler.loop.now
             for open in scheduler.directories where !open.handle.isOffline {
                 let id = open.handle.id
-                if let next = scheduler.nextHighWatermarkCheckpoint[id], began < next { continue }
+                if let next = scheduler.nextHighWatermarkCheckpoint[id], began < next {
+                    if listsNewLogs { scheduler.requestCheckpoints(for: .newLog) }
+                    continue
+                }
                 scheduler.nextHighWatermarkCheckpoint[id] = Instant.distantFuture
-                scheduler.write([.highWatermark], gathered, to: open) { scheduler, _ in
+                scheduler.write([.highWatermark], gathered, to: open) { scheduler, isWritten in
+                    if listsNewLogs, !isWritten { scheduler.requestCheckpoints(for: .newLog) }
                     let now = scheduler.loop.now
                     let delay = min((now - began) * 4, Self.checkpointDelayMax)
                     scheduler.nextHighWatermarkCheckpoint[id] = now + delay
