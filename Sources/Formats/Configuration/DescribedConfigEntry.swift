@@ -73,11 +73,6 @@ extension BrokerSettings {
         }
     }
 
-    /// Returns the DescribeConfigs entries of a topic with `overrides`.
-    public func topicEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
-        SettingTables.topic.compactMap { topicEntry(of: $0, overrides) }
-    }
-
     /// Returns the DescribeConfigs entry of one topic setting. The entry depends only on the setting's own override.
     public func topicEntry(of setting: Setting, _ overrides: [String: String])
         -> DescribedConfigEntry?

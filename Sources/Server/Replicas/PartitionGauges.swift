@@ -14,7 +14,7 @@ package import Telemetry
 /// produce and fetch paths.
 ///
 /// A refresh visits the partitions that have changed (`ReplicaManager.recount`), the partitions that wait for a commit,
-/// a transaction or a role, and a tenth of the others for their log sizes.
+/// a transaction or a role, and a tenth of the others. Log sizes are read only on that visit to a tenth.
 package final class PartitionGauges {
     package static let interval = Duration.seconds(1)
 

@@ -67,7 +67,7 @@ enum OffsetCommitHandler {
                     return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
                 })
         }
-        // The reordering is generic code of another module, which is slow and has no effect without these causes.
+        // The reordering is slow, and changes only a response with a failed partition or a topic without partitions.
         guard codes.contains(where: { $0 != .none }) || topics.contains(where: \.partitions.isEmpty)
         else { return OffsetCommitResponse(topics: topics) }
         return OffsetCommitResponse(

@@ -34,5 +34,8 @@ extension Partition {
         replicaManager.recount(self)
     }
 
-    func setFollowerRole(_ state: FollowerReplica) { (leader, follower) = (nil, state) }
+    func setFollowerRole(_ state: FollowerReplica) {
+        (leader, follower) = (nil, state)
+        replicaManager.recount(self)
+    }
 }

@@ -86,3 +86,9 @@ struct DescribedConfigEntryTests {
         #expect(try synonyms("interval.ms", in: DescribedConfigEntry.clientMetrics([:])) == [])
     }
 }
+
+extension BrokerSettings {
+    fileprivate func topicEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
+        SettingTables.topic.compactMap { topicEntry(of: $0, overrides) }
+    }
+}
