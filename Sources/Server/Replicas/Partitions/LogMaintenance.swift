@@ -20,6 +20,7 @@ package final class LogMaintenance: LogMaintainer {
     private var checkpointing: Set<DirectoryID> = []
     /// The log directories in which a background check for deleted active segment files is running.
     private var checkingSegments: Set<DirectoryID> = []
+    private var idleLogs = IdleLogRotation()
     /// The partitions whose retention waits for a `TimestampCheck`.
     private var checkingTimestamps: Set<PartitionKey> = []
     /// The file removals that wait for `file.delete.delay.ms`, keyed by an ascending sequence number.
@@ -132,6 +133,8 @@ package final class LogMaintenance: LogMaintainer {
                 checkpoint(partitions, in: directory)
             }
         case .activeSegments:
+            idleLogs.beginRound(
+                logCount: replicaManager.partitions.count * replicaManager.peers.count)
             for directory in replicaManager.storage.directories where !directory.isOffline {
                 checkActiveSegments(in: directory)
             }
@@ -142,9 +145,10 @@ package final class LogMaintenance: LogMaintainer {
     /// succeed, but a restart would lose their records. The check runs on the directory's background thread.
     private func checkActiveSegments(in directory: LogDirectoryHandle) {
         guard !context.isClosed, checkingSegments.insert(directory.id).inserted else { return }
-        let files = replicaManager.partitionsInOrder.compactMap {
-            partition -> (key: PartitionKey, path: String)? in
-            guard partition.directory === directory, !partition.isOffline,
+        let files = replicaManager.partitionsInOrder.enumerated().compactMap {
+            index, partition -> (key: PartitionKey, path: String)? in
+            guard idleLogs.isDue(logAt: index) || partition.log.needsCheckpoint,
+                partition.directory === directory, !partition.isOffline,
                 !partition.replacement.isSwapping
             else { return nil }
             return partition.log.activeSegmentPath.map { (partition.key, $0) }

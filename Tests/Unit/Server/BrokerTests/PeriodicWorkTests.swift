@@ -77,6 +77,18 @@ struct PeriodicWorkTests {
         #expect(handle.areStaleEntriesRemoved(since: round))
     }
 
+    @Test(arguments: [(6_000, 1), (30_000, 5), (60_000, 6)])
+    func `the check for deleted segments visits each idle log once in at most six rounds`(
+        count: Int, rounds: Int
+    ) {
+        var (rotation, visited) = (IdleLogRotation(), [Int]())
+        for _ in 0..<rounds {
+            rotation.beginRound(logCount: count)
+            visited += (0..<count).filter(rotation.isDue)
+        }
+        #expect(visited.sorted() == Array(0..<count))
+    }
+
     @Test func `merged checkpoint entries are sorted and keep the last offset of a partition`() {
         let (a, b, c) = (TopicPartition("a", 2), TopicPartition("a", 10), TopicPartition("b", 0))
         var entries: CheckpointEntries = [c: 1, a: 2]
