@@ -1,9 +1,3 @@
-#if canImport(Glibc)
-internal import Glibc
-#else
-internal import Darwin
-#endif
-
 /// Comparison and hashing by UTF-8 bytes. The operators of `String` use Unicode canonical equivalence instead.
 extension String {
     /// Compares the UTF-8 bytes of two strings lexicographically.
@@ -15,17 +9,31 @@ extension String {
         // SAFETY: neither buffer escapes from its closure.
         let result = unsafe utf8.withContiguousStorageIfAvailable { left in
             unsafe other.utf8.withContiguousStorageIfAvailable { right in
-                let shared = Swift.min(left.count, right.count)
-                // SAFETY: both buffers hold at least `shared` bytes and live until the closures return.
-                let order =
-                    unsafe shared == 0 ? 0 : memcmp(left.baseAddress!, right.baseAddress!, shared)
-                return order == 0 ? left.count - right.count : Int(order)
+                unsafe Self.compare(UnsafeRawBufferPointer(left), UnsafeRawBufferPointer(right))
             }
         }
         if case let order?? = result { return order }
         // Only a string that is bridged from Objective-C has no contiguous bytes.
         return utf8.lexicographicallyPrecedes(other.utf8)
             ? -1 : utf8.elementsEqual(other.utf8) ? 0 : 1
+    }
+
+    /// Compares eight bytes at a time. For the short names of topics and groups, `memcmp` takes several times as long.
+    private static func compare(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer)
+        -> Int
+    {
+        let shared = Swift.min(left.count, right.count)
+        var index = 0
+        // SAFETY: both buffers hold at least `shared` bytes.
+        while index + 8 <= shared,
+            unsafe left.loadUnaligned(fromByteOffset: index, as: UInt64.self)
+                == right.loadUnaligned(fromByteOffset: index, as: UInt64.self)
+        {
+            index += 8
+        }
+        while index < shared, unsafe left[index] == right[index] { index += 1 }
+        return unsafe index < shared
+            ? Int(left[index]) - Int(right[index]) : left.count - right.count
     }
 
     /// Feeds the UTF-8 bytes of this string and their count into `hasher`.
