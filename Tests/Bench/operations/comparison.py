@@ -14,9 +14,9 @@ import distribution
 from apache_kafka import KAFKA, MARTLET, PORT_BASES, warm_up_kafka
 from operations import tools
 from operations.broker import Broker
-from operations.table import OPERATIONS, TOOLS, Operation, Tool
+from operations.table import OPERATIONS, RECORDS, TOOLS, Operation, Tool
 from report import short
-from usage import CpuMeter
+from usage import CpuMeter, prefault_memory
 
 # The names of the columns. Martlet's cost is divided by each other column.
 OURS, THEIRS, BASELINE, KCAT = "martlet", "kafka", "baseline", "kcat"
@@ -25,6 +25,7 @@ BASELINE_PORT_BASE = PORT_BASES[MARTLET] + 20
 RUN_SECONDS, QUICK_RUN_SECONDS = 1.0, 0.25
 # The limit on each warm-up of Kafka with `--quick`, in seconds.
 QUICK_WARM_UP = 60
+WRITTEN_GIGABYTES_MAX = 0.2
 FLOOR_SYNCS, FLOOR_WRITE_BYTES = 300, 128
 NAME_WIDTH, COLUMN_WIDTH = 58, 12
 
@@ -54,6 +55,8 @@ def measure_operation(broker: Broker, operation: Operation, size: int, seconds: 
         limit = operation.total_size // size if operation.is_repeatable else 1
         if operation.is_repeatable:
             step()
+        if operation in RECORDS:
+            prefault_memory(WRITTEN_GIGABYTES_MAX)
         meter, steps, end = CpuMeter(broker.side.pids), 0, time.monotonic() + seconds
         while steps == 0 or (steps < limit and time.monotonic() < end):
             step()
