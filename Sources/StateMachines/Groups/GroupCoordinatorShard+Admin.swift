@@ -69,8 +69,10 @@ extension GroupCoordinatorShard {
                 id: $0.id, protocolType: $0.protocolType ?? "", state: $0.phase.name,
                 type: GroupListing.classicType)
         }
-        for group in emptySimpleGroups.subtracting(unlistedGroups).union(offsets.groupIDs)
-        where !hasGroupType(group) {
+        let withoutOffsets = emptySimpleGroups.filter {
+            !unlistedGroups.contains($0) && !offsets.has($0)
+        }
+        for group in offsets.groupIDs + withoutOffsets where !hasGroupType(group) {
             found.append(
                 GroupListing(
                     id: group, protocolType: "", state: ClassicGroup.Phase.empty.name,

@@ -195,7 +195,7 @@ extension GroupCoordinatorShard {
     /// Deletes expired offsets (KIP-211, KIP-496), and empty groups that have no offsets left. An offset does not
     /// expire while an open transaction has a pending commit for its partition.
     mutating func expireOffsets(_ context: inout GroupEventContext) {
-        let groups = offsets.groupIDs.union(classic.keys).union(consumers.ids)
+        let groups = Set(offsets.groupIDs).union(classic.keys).union(consumers.ids)
         for group in groups.union(streams.ids).union(emptySimpleGroups).sorted() {
             var records: [GroupRecord] = []
             var hasRemainingOffsets = offsets.isPending(group)

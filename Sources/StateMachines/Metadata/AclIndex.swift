@@ -137,6 +137,20 @@ struct AclIndex: Equatable, Sendable {
         return found.values.sorted { UUID.isOrdered($0.id, before: $1.id) }
     }
 
+    /// Returns the ACLs that match a filter. The ACLs of each resource pattern are adjacent.
+    func rules(matching filter: AclBindingFilter) -> [AclBinding] {
+        if let entries = candidates(for: [filter]) {
+            return entries.map(\.rule).filter(filter.matches).sorted { $0.resource < $1.resource }
+        }
+        var rules: [AclBinding] = []
+        byResource.visit { _, principals in
+            principals.visit { _, entries in
+                for entry in entries where filter.matches(entry.rule) { rules.append(entry.rule) }
+            }
+        }
+        return rules
+    }
+
     /// Returns the resource patterns that have ACLs and that the filter's resource type and `name` may select.
     private func resources(selectedBy filter: AclBindingFilter, _ name: Identifier) -> [Resource] {
         let kinds = filter.kind == .any ? AclResourceType.allCases : [filter.kind]

@@ -18,6 +18,11 @@ extension MetadataImage {
         for entry in candidates { body(entry.id, entry.rule) }
     }
 
+    /// Returns the ACLs that match a filter. The ACLs of each resource pattern are adjacent.
+    public func acls(matching filter: AclBindingFilter) -> [AclBinding] {
+        aclIndex.rules(matching: filter)
+    }
+
     /// Returns true if the image has an ACL that equals `rule`.
     public func hasAcl(_ rule: AclBinding) -> Bool {
         aclIndex.entries(of: rule.principal, in: .init(of: rule)).contains { $0.rule == rule }

@@ -4,7 +4,7 @@ internal import WireMessages
 
 /// ACL operations (KIP-140, KIP-290).
 extension Admin {
-    /// Returns the ACLs that match the filter, grouped by resource. Fails with SECURITY_DISABLED if the cluster has no
+    /// Returns the ACLs that match the filter, sorted by resource. Fails with SECURITY_DISABLED if the cluster has no
     /// authorizer.
     public func describeAcls(
         _ filter: AclBindingFilter
@@ -27,7 +27,7 @@ extension Admin {
                     pattern: resource.patternType, principal: rule.principal, host: rule.host,
                     operation: rule.operation, permission: rule.permissionType)
             }
-        }
+        }.sorted { $0.resource < $1.resource }
     }
 
     /// Creates ACLs and throws the first error. The operation is not atomic: ACLs before a rejected one are still

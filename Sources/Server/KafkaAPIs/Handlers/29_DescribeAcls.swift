@@ -34,22 +34,15 @@ enum DescribeAclsHandler {
     private static func response(
         _ filter: AclBindingFilter, _ image: MetadataImage
     ) -> DescribeAclsResponse {
-        var rules: [AclBinding] = []
-        image.forEachAcl(possiblyMatching: [filter]) { _, rule in
-            if filter.matches(rule) { rules.append(rule) }
-        }
-        // Sorting the indices is cheaper than moving the ACLs. The sort is stable.
-        let keys = rules.map(\.resource)
         var resources: [DescribeAclsResponse.DescribeAclsResource] = []
         var previous: AclBinding.ResourcePattern?
-        for index in keys.indices.sorted(by: { keys[$0] < keys[$1] }) {
-            let rule = rules[index]
-            if keys[index] != previous {
+        for rule in image.acls(matching: filter) {
+            if rule.resource != previous {
                 resources.append(
                     .init(
                         resourceType: rule.kind.rawValue, resourceName: rule.name,
                         patternType: rule.pattern.rawValue))
-                previous = keys[index]
+                previous = rule.resource
             }
             resources[resources.count - 1].acls.append(
                 .init(

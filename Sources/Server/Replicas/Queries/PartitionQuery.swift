@@ -81,6 +81,7 @@ package enum PartitionQuery {
         /// - Parameter isScheduled: True if the `TimeSliceScheduler` is running this call.
         func advance(isScheduled: Bool = false) {
             let (first, scheduler) = (visitedCount, replicaManager.context.timeSliceScheduler)
+            let done = visitFinished
             while visitedCount < targets.count {
                 let index = visitedCount
                 guard isScheduled && index == first || !scheduler.isSliceOver else {
@@ -89,7 +90,7 @@ package enum PartitionQuery {
                         self.advance(isScheduled: true)
                     }
                 }
-                visit(replicaManager, targets[index].key, targets[index].position, visitFinished)
+                visit(replicaManager, targets[index].key, targets[index].position, done)
                 isSuspended = visitedCount == index
                 if isSuspended { return }
             }

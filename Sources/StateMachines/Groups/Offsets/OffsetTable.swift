@@ -16,7 +16,7 @@ struct OffsetTable: Sendable {
     private var replayed: UInt64 = 0
 
     /// The IDs of the groups that have committed or pending offsets.
-    var groupIDs: Set<Identifier> { Set(groups.keys).union(pending.groupIDs) }
+    var groupIDs: [Identifier] { groups.keys + pending.groupIDs.filter { groups[$0] == nil } }
 
     /// Returns the sorted IDs of the groups that have committed or pending offsets in any of the topics.
     func groupIDs(withOffsetsIn topics: Set<Identifier>) -> [Identifier] {

@@ -43,6 +43,13 @@ struct ImageIndexTests {
             }
             let probe = rule(&random)
             #expect(found == scanned)
+            let matching = image.acls(matching: filter)
+            #expect(
+                matching.count == scanned.count && Set(matching) == Set(all.filter(filter.matches)))
+            let runs = matching.indices.count {
+                $0 == 0 || matching[$0 - 1].resource != matching[$0].resource
+            }
+            #expect(runs == Set(matching.map(\.resource)).count)
             #expect(image.aclCount == all.count)
             #expect(image.hasAcl(probe) == all.contains(probe))
         }
