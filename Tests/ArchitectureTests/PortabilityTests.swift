@@ -48,7 +48,7 @@ struct PortabilityTests {
         }
         // These files call only `memcmp` and `inet_pton`. Check that any further use of the C library is POSIX.
         let importers = files.filter { $0.imports.contains("Glibc") }.map(\.name)
-        #expect(importers.sorted() == ["String+Bytes.swift", "String+IPAddress.swift"])
+        #expect(importers.sorted() == ["String+IPAddress.swift"])
     }
 
     @Test func `the portable C code includes a header of Linux only in a section for Linux`() {
