@@ -46,7 +46,7 @@ struct PortabilityTests {
                     "\(file.path) imports \(module) unconditionally")
             }
         }
-        // These files call only `memcmp` and `inet_pton`. Check that any further use of the C library is POSIX.
+        // This file calls only `inet_pton`. Check that any further use of the C library is POSIX.
         let importers = files.filter { $0.imports.contains("Glibc") }.map(\.name)
         #expect(importers.sorted() == ["String+IPAddress.swift"])
     }
