@@ -25,6 +25,8 @@ BASELINE_PORT_BASE = PORT_BASES[MARTLET] + 20
 RUN_SECONDS, QUICK_RUN_SECONDS = 1.0, 0.25
 # The limit on each warm-up of Kafka with `--quick`, in seconds.
 QUICK_WARM_UP = 60
+# A node with other settings runs few operations, so it gets only a part of the time for its warm-up.
+DEFAULT_SETUP, SPECIAL_WARM_UP_DIVISOR = (False, ()), 4
 WRITTEN_GIGABYTES_MAX = 0.2
 FLOOR_SYNCS, FLOOR_WRITE_BYTES = 300, 128
 NAME_WIDTH, COLUMN_WIDTH = 58, 12
@@ -46,7 +48,7 @@ class Case(NamedTuple):
     @property
     def setup(self) -> tuple[bool, tuple[tuple[str, Any], ...]]:
         """Whether the case needs a secure node, and its further settings. Cases with the same setup share a node."""
-        return (self.entry.is_secure, self.entry.settings) if isinstance(self.entry, Operation) else (False, ())
+        return (self.entry.is_secure, self.entry.settings) if isinstance(self.entry, Operation) else DEFAULT_SETUP
 
 
 def measure_operation(broker: Broker, operation: Operation, size: int, seconds: float) -> float:
@@ -95,6 +97,8 @@ def warm_up(kafka: Broker, cases: list[Case], seconds: float, options: argparse.
 
     if operations:
         limit = min(options.warm_up, QUICK_WARM_UP) if options.quick else options.warm_up
+        if cases[0].setup != DEFAULT_SETUP:
+            limit //= SPECIAL_WARM_UP_DIVISOR
         warm_up_kafka(kafka.side, "operations", run_round, argparse.Namespace(report=options.report, warm_up=limit))
 
 
