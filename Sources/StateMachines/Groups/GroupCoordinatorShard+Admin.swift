@@ -69,16 +69,21 @@ extension GroupCoordinatorShard {
                 id: $0.id, protocolType: $0.protocolType ?? "", state: $0.phase.name,
                 type: GroupListing.classicType)
         }
-        let withoutOffsets = emptySimpleGroups.filter {
-            !unlistedGroups.contains($0) && !offsets.has($0)
+        var candidates = offsets.groupIDs
+        for group in emptySimpleGroups where !unlistedGroups.contains(group) && !offsets.has(group)
+        {
+            candidates.append(group)
         }
-        for group in offsets.groupIDs + withoutOffsets where !hasGroupType(group) {
+        for group in candidates where !hasGroupType(group) {
             found.append(
                 GroupListing(
                     id: group, protocolType: "", state: ClassicGroup.Phase.empty.name,
                     type: GroupListing.classicType))
         }
-        found += consumers.listing + shares.listing + streams.listing
+        found.append(contentsOf: consumers.listing)
+        found.append(contentsOf: shares.listing)
+        found.append(contentsOf: streams.listing)
+        guard found.count > 1 else { return found }
         // Sorting the indices is cheaper than moving the listings.
         return found.indices.sorted { found[$0].id < found[$1].id }.map { found[$0] }
     }

@@ -16,7 +16,11 @@ struct OffsetTable: Sendable {
     private var replayed: UInt64 = 0
 
     /// The IDs of the groups that have committed or pending offsets.
-    var groupIDs: [Identifier] { groups.keys + pending.groupIDs.filter { groups[$0] == nil } }
+    var groupIDs: [Identifier] {
+        var ids = Array(groups.keys)
+        for group in pending.groupIDs where groups[group] == nil { ids.append(group) }
+        return ids
+    }
 
     /// Returns the sorted IDs of the groups that have committed or pending offsets in any of the topics.
     func groupIDs(withOffsetsIn topics: Set<Identifier>) -> [Identifier] {
