@@ -381,10 +381,10 @@ format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
-# These parts need no other executable than martlet.
-BROKER_BENCHMARKS := kafka operations growth openmessaging tiered iceberg copy connectors peak queues batch-cost event-loops rolling-restart
+# These parts run other executables than martlet.
+PARTS_WITH_PROGRAMS := client planner streams streams-recovery
 bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n BINARY=… AGAINST=host:port,… KAFKA_HOME=… DEBEZIUM_HOME=…
-	@for product in $(if $(filter-out $(BROKER_BENCHMARKS),$(subst $(COMMA), ,$(or $(ONLY),all))),ClientBench PlannerBench StreamsScenarios); do \
+	@for product in $(if $(filter $(PARTS_WITH_PROGRAMS),$(subst $(COMMA), ,$(or $(ONLY),$(PARTS_WITH_PROGRAMS)))),ClientBench PlannerBench StreamsScenarios); do \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product $$product; \
 	done
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(abspath $(or $(BINARY),$(BUILD)/release/martlet)) $(PYTHON) \

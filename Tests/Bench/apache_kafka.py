@@ -156,7 +156,7 @@ def warm_up_kafka(side, name, run_round, options):
             options.report.warn(
                 f"Kafka is NOT WARM in '{name}', so the comparison favours Martlet. The warm-up reached its limit of "
                 f"{options.warm_up} s while the JIT compiler still used {share:.1%} of Kafka's CPU time, which is not "
-                f"below {WARM_COMPILER_SHARE:.0%}. Raise WARM_UP."
+                f"below {WARM_COMPILER_SHARE:.0%}. Raise WARM_UP, and omit QUICK."
             )
             return
 

@@ -9,6 +9,7 @@ import argparse
 import functools
 import json
 import os
+import shutil
 import signal
 import sys
 import tempfile
@@ -196,7 +197,7 @@ def save(report, directory):
 def perform(tasks, report, output):
     """Runs the tasks. The results are saved to the directory `output` after each task, even if it was interrupted."""
     began, expected = time.monotonic(), sum(seconds for _, seconds, _ in tasks)
-    print(f"{len(tasks)} parts, about {max(1, round(expected / 60))} minutes", flush=True)
+    print(f"parts: {len(tasks)}, estimated time: {max(1, round(expected / 60))} min", flush=True)
     done = 0
     for number, (name, seconds, task) in enumerate(tasks, 1):
         left = (expected - done) * (max(1, (time.monotonic() - began) / done) if done else 1)
@@ -252,7 +253,11 @@ def read_options():
     options.runs = options.runs or (1 if options.quick else 3)
     unknown = set(options.only or []) - set(parts)
     if unknown:
-        parser.error(f"there is no part {', '.join(unknown)}")
+        parser.error(f"there is no part {', '.join(unknown)}; the parts are: {', '.join(parts)}")
+    if options.baseline and not shutil.which(options.baseline):
+        parser.error(f"the baseline {options.baseline} is not an executable file")
+    if os.environ.get("KAFKA_HOME") and (reason := apache_kafka.distribution.missing_prerequisite()):
+        parser.error(f"KAFKA_HOME is set, but Apache Kafka cannot run: {reason}")
     axes = {shape.axis for shape in openmessaging.SHAPES}
     if unknown := set(options.axis or []) - axes:
         parser.error(f"there is no axis {', '.join(unknown)}; the axes are: {', '.join(sorted(axes))}")
@@ -268,7 +273,10 @@ def main():
     options.report = report = Report()
     with tempfile.TemporaryDirectory(prefix="martlet-bench-") as directory:
         options.programs = Programs(directory)
-        perform(plan(options), report, options.output)
+        tasks = plan(options)
+        if not tasks:
+            sys.exit("The options select no workload. CELL must be a part of a name that a run without CELL prints.")
+        perform(tasks, report, options.output)
     if options.output:
         print(f"\nresults.json and results.svg are in {options.output}")
     return 1 if report.failures else 0
