@@ -231,3 +231,16 @@ def test_the_console_producer_converts_marked_input_and_keeps_the_bytes_of_other
     consumer += ["--formatter-property", "print.key=true"]
     found = subprocess.run(consumer, check=True, capture_output=True, timeout=60).stdout
     assert found == "k\tgröße\n".encode() * 4 + b"k\t\xfc\0\n"
+
+
+def test_the_console_producer_writes_the_same_records_for_each_kind_of_line_end(cluster):
+    server = ["--bootstrap-server", cluster.bootstrap, "--topic", "line-ends"]
+    run("topics", *server, "--create", "--partitions", "1")
+    # The input is long enough that some line ends fall on the boundary between two reads.
+    lines = [b"x" * (number % 3) for number in range(60_000)]
+    for line_end in b"\n", b"\r\n", b"\r":
+        content = b"".join(line + line_end for line in lines)
+        subprocess.run([BINARY, "console-producer", *server], input=content, check=True, timeout=120)
+    consumer = [BINARY, "console-consumer", *server, "--from-beginning", "--max-messages", str(3 * len(lines))]
+    found = subprocess.run(consumer, check=True, capture_output=True, timeout=120).stdout
+    assert found == b"".join(line + b"\n" for line in lines) * 3

@@ -90,12 +90,15 @@ struct LineFormat: Sendable {
 }
 
 /// A parser that splits a byte stream into lines and converts each line to a record. A stream that starts with a byte
-/// order mark is converted to UTF-8. Any other stream keeps its bytes, so that values need not be text.
+/// order mark is converted to UTF-8. Any other stream keeps its bytes, so that values need not be text. As in Kafka, a
+/// line ends with LF, CR or CRLF.
 struct LineReader: Sendable {
     private let format: LineFormat
     private let topic: Identifier
     /// The buffered bytes of an incomplete line.
     private var rest: [UInt8] = []
+    /// True if the last byte was a CR, so that a following LF belongs to the same line break.
+    private var followsCR = false
     /// The decoder of a stream that starts with a byte order mark.
     private var decoder: LineDecoder?
     private var lineNumber = 0
@@ -137,20 +140,30 @@ struct LineReader: Sendable {
     private mutating func split(
         _ block: SharedBytes, into records: inout [ProducerRecord]
     ) throws(ToolFailure) {
-        var start = 0
-        while let end = block.indexOfByte(UInt8(ascii: "\n"), from: start) {
-            let line: SharedBytes
-            if rest.isEmpty {
-                line = block[start..<end]
-            } else {
-                block[start..<end].appendBytes(to: &rest)
-                line = SharedBytes(rest)
-                rest = []
+        var (start, nextLF, nextCR) = (0, -1, -1)
+        while start < block.count {
+            if nextLF < start {
+                nextLF = block.indexOfByte(UInt8(ascii: "\n"), from: start) ?? block.count
             }
-            if let record = try self.record(line) { records.append(record) }
+            if nextCR < start {
+                nextCR = block.indexOfByte(UInt8(ascii: "\r"), from: start) ?? block.count
+            }
+            let (end, isRestOfCRLF) = (min(nextLF, nextCR), followsCR && nextLF == start)
+            followsCR = nextCR < nextLF
+            guard end < block.count else { break }
+            if !isRestOfCRLF, let record = try self.record(line(endingWith: block[start..<end])) {
+                records.append(record)
+            }
             start = end + 1
         }
         block.suffix(from: start).appendBytes(to: &rest)
+    }
+
+    /// Returns the buffered start of a line followed by `tail`, and empties the buffer.
+    private mutating func line(endingWith tail: SharedBytes) -> SharedBytes {
+        guard !rest.isEmpty else { return tail }
+        tail.appendBytes(to: &rest)
+        return SharedBytes(exchange(&rest, with: []))
     }
 
     private mutating func decodeLines(
@@ -180,9 +193,6 @@ struct LineReader: Sendable {
     private mutating func record(_ line: SharedBytes) throws(ToolFailure) -> ProducerRecord? {
         lineNumber += 1
         var value = line
-        if value.count > 0, value[value.count - 1] == UInt8(ascii: "\r") {
-            value = value[0..<value.count - 1]
-        }
         if value.isEmpty, !format.acceptsEmptyLines { return nil }
         var recordHeaders: [RecordHeader] = []
         if format.parsesHeaders {

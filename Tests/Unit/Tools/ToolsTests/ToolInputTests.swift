@@ -32,8 +32,8 @@ struct ToolInputTests {
     func `console producer input is split into lines regardless of the read size`(_ size: Int)
         throws
     {
-        let found = try records("one\ntwo\r\n\nlast", inPiecesOf: size)
-        #expect(found.map { $0.value?.utf8 } == ["one", "two", "", "last"])
+        let found = try records("one\ntwo\r\n\nthree\r\r\nfour\rlast", inPiecesOf: size)
+        #expect(found.map { $0.value?.utf8 } == ["one", "two", "", "three", "", "four", "last"])
     }
 
     @Test func `an input line is parsed as headers, key and value in that order`() throws {
