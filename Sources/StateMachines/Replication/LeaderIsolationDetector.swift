@@ -66,14 +66,16 @@ public struct LeaderIsolationDetector: Sendable {
     /// Determines which followers have stopped fetching, and updates `status`. Call this method periodically.
     ///
     /// - Parameter successors: returns the brokers that could take over a partition that this broker leads. It is not
-    ///   called while the broker is healthy.
+    ///   called while the broker is healthy and the timeout has its initial value.
     public mutating func evaluate(hasLease: Bool, now: Instant, successors: () -> Set<BrokerID>) {
         leaseHeldSince = hasLease ? leaseHeldSince ?? now : nil
         leaseMissingSince = hasLease ? nil : leaseMissingSince ?? now
         if let leaseHeldSince, now - leaseHeldSince >= Self.backoffReset {
             timeout = initialTimeout
         }
-        guard !hasLease || !status.isEmpty else { return }
+        // When the network returns, delayed Fetch requests can arrive before the metadata that names the new leaders.
+        // The alarm then seems false, so the check for a replacement continues during the backoff.
+        guard !hasLease || !status.isEmpty || timeout > initialTimeout else { return }
         let candidates = successors()
         var next = Status()
         if let leaseMissingSince {

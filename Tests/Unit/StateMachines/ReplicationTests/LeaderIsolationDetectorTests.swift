@@ -89,4 +89,17 @@ struct LeaderIsolationTests {
         #expect(leader.detector.status.isEmpty)
         #expect(leader.detector.timeout == .seconds(1))
     }
+
+    @Test
+    func
+        `the leader isolation timeout resets if the leader learns of its replacement after the alarm`()
+    {
+        var leader = Leader()
+        leader.run(milliseconds: 4_000, hasLease: false)
+        leader.run(milliseconds: 500, hasLease: true, fetching: [2, 3])
+        #expect(leader.detector.timeout == .seconds(2))
+        leader.successors = []
+        leader.run(milliseconds: 100, hasLease: true)
+        #expect(leader.detector.timeout == .seconds(1))
+    }
 }
