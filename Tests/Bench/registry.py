@@ -22,6 +22,7 @@ from confluent_kafka import Producer  # noqa: E402
 
 import counts  # noqa: E402
 import frames  # noqa: E402
+from programs import build  # noqa: E402
 from report import Report  # noqa: E402
 from support.clients.raw_client import batch, record  # noqa: E402
 from support.cluster import Cluster  # noqa: E402
@@ -101,7 +102,10 @@ def validation(table, _):
         Cluster(1, broker_session_timeout_ms=120_000, broker_heartbeat_interval_ms=20_000) as cluster,
     ):
         counter, node = counts.Instructions(directory), cluster.nodes[1]
-        node.binary, node.prefix = counter.binary, counter.prefix
+        # The node's child process reads the schemas.
+        library = build(directory, "spawn.so", "spawn_under_valgrind.c", "-shared", "-fPIC")
+        node.binary = counter.binary
+        node.prefix = [f"{word}:{library}" if word.startswith("LD_PRELOAD=") else word for word in counter.prefix]
         cluster.start(timeout=120)
         fill(cluster, "_schemas", ["checked-value"])
         cluster.create_topic("checked", flush_before_ack="false", confluent_value_schema_validation="true")
