@@ -34,6 +34,8 @@ class PostgresWorkload:
         total numeric(12,2), paid boolean, created timestamptz NOT NULL, reference uuid)"""
     ROWS = """INSERT INTO orders SELECT n, n % 1000, 'shipped', repeat(md5(n::text), 2), n / 7.0, n % 2 = 0,
         now() - n * interval '1.1 s', md5(n::text)::uuid FROM generate_series({}, {}) n;"""
+    # A table that a publication lists by name cannot become unlogged.
+    BEFORE_UNLOGGED_UPDATE = "CREATE PUBLICATION dbz_publication FOR ALL TABLES;"
     UNLOGGED_UPDATE = """ALTER TABLE orders SET UNLOGGED; UPDATE orders SET status = 'lost' WHERE id % 1000 < 3;
         ALTER TABLE orders SET LOGGED"""
 
@@ -52,6 +54,7 @@ class MySQLWorkload:
         WITH RECURSIVE numbers (n) AS (SELECT {} UNION ALL SELECT n + 1 FROM numbers WHERE n < {})
         SELECT n, n % 1000, 'shipped', repeat(md5(n), 2), round(n / 7, 2), n % 2 = 0, now(6) - INTERVAL n * 1.1 SECOND,
         bin_to_uuid(unhex(md5(n))) FROM numbers;"""
+    BEFORE_UNLOGGED_UPDATE = ""
     UNLOGGED_UPDATE = "SET sql_log_bin = 0; UPDATE orders SET status = 'lost' WHERE id % 1000 < 3"
 
     def __init__(self, cluster):
@@ -131,7 +134,7 @@ def measure_verification(worker, workload, reader, rows):
         assert [(each["rows"], each["repaired"]) for each in result["tables"]] == [(rows, repaired_rows)], result
 
     server.sql(f"CREATE DATABASE {name}")
-    server.sql(f"{workload.TABLE}; {workload.ROWS.format(1, rows)}", name)
+    server.sql(f"{workload.TABLE}; {workload.ROWS.format(1, rows)} {workload.BEFORE_UNLOGGED_UPDATE}", name)
     reading, check = cost(snapshot), cost(verify)
     server.sql(workload.UNLOGGED_UPDATE, name)
     ((lost,),) = server.sql("SELECT count(*) FROM orders WHERE status = 'lost'", name)
@@ -140,6 +143,15 @@ def measure_verification(worker, workload, reader, rows):
     print(f"{'check, CPU-seconds':44}{check:8.2f}{check / reading:8.2f} times the snapshot")
     print(f"{'repair, CPU-seconds':44}{repair:8.2f}{repair / check:8.2f} times the check")
     return max(check / reading, repair / check)
+
+
+def print_comparison(database, table):
+    print(f"{database:34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
+    labels = "snapshot rows per CPU-second", "streamed rows per CPU-second", "peak memory, MiB"
+    for label, ours, *theirs in zip(labels, *table):
+        print(f"{label:34}{ours:10.0f}", *(f"{other:9.0f}{ours / other:8.2f}" for other in theirs))
+    if len(table) == 1:
+        print("Debezium was not measured. Set KAFKA_HOME and DEBEZIUM_HOME to compare with it.")
 
 
 def main():
@@ -176,13 +188,8 @@ def main():
             [*map(statistics.median, zip(*results[name][1:])), peak_mebibytes(worker.process)]
             for name, worker in workers.items()
         ]
+        print_comparison(options.database, table)
         ratio = measure_verification(workers["martlet"], workload, reader, options.verified_rows)
-    print(f"{options.database:34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
-    labels = "snapshot rows per CPU-second", "streamed rows per CPU-second", "peak memory, MiB"
-    for label, ours, *theirs in zip(labels, *table):
-        print(f"{label:34}{ours:10.0f}", *(f"{other:9.0f}{ours / other:8.2f}" for other in theirs))
-    if len(table) == 1:
-        print("Debezium was not measured. Set KAFKA_HOME and DEBEZIUM_HOME to compare with it.")
     if ratio > COST_RATIO_MAX:
         sys.exit(f"The check or the repair has cost more than {COST_RATIO_MAX} times the step before it.")
 
