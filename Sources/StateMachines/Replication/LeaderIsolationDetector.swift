@@ -73,8 +73,8 @@ public struct LeaderIsolationDetector: Sendable {
         if let leaseHeldSince, now - leaseHeldSince >= Self.backoffReset {
             timeout = initialTimeout
         }
-        // When the network returns, delayed Fetch requests can arrive before the metadata that names the new leaders.
-        // The alarm then seems false, so the check for a replacement continues during the backoff.
+        // After a network partition, the isolation can end before the metadata names the new leaders. The alarm then
+        // seems false and raises the timeout. Keep checking whether this broker was replaced, which resets the timeout.
         guard !hasLease || !status.isEmpty || timeout > initialTimeout else { return }
         let candidates = successors()
         var next = Status()

@@ -64,8 +64,7 @@ PORTS_PER_JOB = 3
 JOBS_MAX = 30
 # A leader that is cut off still acknowledges acks=1 for a moment. Only acknowledgements after this time prove recovery.
 SETTLED = 3.5
-# Connections that were closed during a cut end a few seconds after it. A leader attributes such a close to the next cut,
-# and then assumes that the follower has exited. The pause keeps the trials independent.
+# Without a pause between two network partitions, Sarama can stall (docs/design/replication.md, "Known limits").
 SECONDS_BETWEEN_CUTS = 10
 # A trial ends after this many seconds without recovery.
 GAP_MAX = 90
