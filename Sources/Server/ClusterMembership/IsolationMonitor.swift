@@ -53,7 +53,7 @@ package final class IsolationMonitor {
         guard image().broker(follower) != nil else { return }
         detector.followerFetched(follower, now: loop.now)
         let status = detector.status
-        if status.unreachable.contains(follower) || status.disconnected.contains(follower) {
+        if status.unreachable.contains(follower) || status.awaitingFetch.contains(follower) {
             evaluate()
         }
     }
@@ -61,6 +61,7 @@ package final class IsolationMonitor {
     func followerDisconnected(_ follower: BrokerID) {
         guard image().broker(follower) != nil else { return }
         detector.followerDisconnected(follower, now: loop.now)
+        evaluate()
     }
 
     private func evaluate() {
@@ -71,9 +72,10 @@ package final class IsolationMonitor {
         let status = detector.status
         guard status != before else { return }
         for shard in shards { shard.post { $0.isolationChanged(to: status) } }
+        guard status.isEmpty != before.isEmpty else { return }
         if status.isEmpty {
             node.log.write(.info, "leaderIsolationEnded", peer: "followers")
-        } else if before.isEmpty {
+        } else {
             log(status)
         }
     }

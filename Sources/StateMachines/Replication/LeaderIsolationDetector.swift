@@ -13,12 +13,15 @@ public import Model
 /// A follower with a slow disk also fetches late, which can cause a false alarm. Such a false alarm doubles the
 /// timeout, up to a limit, so that a slow cluster still makes progress. See `docs/design/replication.md`.
 public struct LeaderIsolationDetector: Sendable {
-    /// The followers that have stopped fetching. Both sets are empty while the broker has a lease.
+    /// The followers that have stopped fetching, or may have. `isEmpty` is true while the broker has a lease.
     public struct Status: Equatable, Sendable {
         /// Followers that stopped fetching without closing their connections. They may be fetching from a new leader.
         public var unreachable: Set<BrokerID> = []
         /// Followers that closed their connections, which happens when a process exits.
         public var disconnected: Set<BrokerID> = []
+        /// Followers that have not fetched since they closed a connection. A live follower also closes connections,
+        /// such as those that a network partition has left behind, so its next Fetch request must be reported.
+        public var awaitingFetch: Set<BrokerID> = []
 
         /// Creates the status of a leader whose followers all fetch.
         public init() {}
@@ -31,7 +34,7 @@ public struct LeaderIsolationDetector: Sendable {
     /// its initial value.
     public static let backoffReset = Duration.seconds(60)
     /// A follower counts as disconnected, rather than unreachable, if it closed a connection no earlier than this long
-    /// before it stopped fetching.
+    /// before it stopped fetching, and has not fetched since.
     static let disconnectWindow = Duration.seconds(5)
 
     /// The followers that had stopped fetching at the last call of `evaluate`.
@@ -53,9 +56,10 @@ public struct LeaderIsolationDetector: Sendable {
     }
 
     /// Tracks the arrival of a follower's Fetch request. The caller may skip this call while the broker holds its
-    /// leadership lease.
+    /// leadership lease, unless the follower is in `Status.awaitingFetch`.
     public mutating func followerFetched(_ follower: BrokerID, now: Instant) {
         lastFetch[follower] = now
+        lastDisconnect[follower] = nil
     }
 
     /// Records that a follower closed or reset a replication connection.
@@ -73,11 +77,13 @@ public struct LeaderIsolationDetector: Sendable {
         if let leaseHeldSince, now - leaseHeldSince >= Self.backoffReset {
             timeout = initialTimeout
         }
+        status.awaitingFetch = Set(lastDisconnect.keys)
         // After a network partition, the isolation can end before the metadata names the new leaders. The alarm then
         // seems false and raises the timeout. Keep checking whether this broker was replaced, which resets the timeout.
         guard !hasLease || !status.isEmpty || timeout > initialTimeout else { return }
         let candidates = successors()
         var next = Status()
+        next.awaitingFetch = status.awaitingFetch
         if let leaseMissingSince {
             for follower in candidates {
                 let silentSince = max(leaseMissingSince, lastFetch[follower] ?? .zero)

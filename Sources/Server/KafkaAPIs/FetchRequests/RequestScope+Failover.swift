@@ -18,7 +18,7 @@ extension RequestScope {
             SlowDiskReport(in: request)?.deliver(
                 from: id, epoch: epoch, to: shard.context)
             ReferenceLatencyReport(in: request)?.deliver(to: shard.context)
-            guard !shard.context.node.lease.isHeld(at: shard.context.loop.now) else { return }
+            guard shard.replicaManager.isolationDetectorNeedsFetch(of: id) else { return }
             shard.controlPlane?.run { $0.isolationMonitor?.followerFetched(id) }
         case .consumer:
             for topic in request.topics {

@@ -8,6 +8,13 @@ internal import ServerCore
 /// longer renews the leader's lease, and the followers have also stopped fetching (`LeaderIsolationDetector`,
 /// docs/design/replication.md).
 extension ReplicaManager {
+    /// Returns true if a Fetch request of this follower must be reported to the `LeaderIsolationDetector`. A healthy
+    /// broker reports no requests, because each report wakes the metadata loop.
+    package func isolationDetectorNeedsFetch(of follower: BrokerID) -> Bool {
+        !context.node.lease.isHeld(at: context.loop.now)
+            || isolation.awaitingFetch.contains(follower)
+    }
+
     /// Returns true if this broker leads the partition according to its own metadata, but has probably been replaced.
     package func isIsolatedLeader(of key: PartitionKey) -> Bool {
         guard !isolation.isEmpty, let state = context.image.partition(key) else { return false }

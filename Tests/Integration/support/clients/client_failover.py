@@ -64,8 +64,6 @@ PORTS_PER_JOB = 3
 JOBS_MAX = 30
 # A leader that is cut off still acknowledges acks=1 for a moment. Only acknowledgements after this time prove recovery.
 SETTLED = 3.5
-# Without a pause between two network partitions, Sarama can stall (docs/design/replication.md, "Known limits").
-SECONDS_BETWEEN_CUTS = 10
 # A trial ends after this many seconds without recovery.
 GAP_MAX = 90
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -239,7 +237,6 @@ def measure(implementation, fault, commands, trials, partitions, port_base):
             print(json.dumps(found), file=results, flush=True)
             if index + 1 < trials:
                 revert_fault(cluster, fault, victim, topic)
-                time.sleep(SECONDS_BETWEEN_CUTS if fault == "cut" else 0)
 
 
 def run_series(implementation, fault, clients, trials, partitions=3, port_base=PORT_BASE):

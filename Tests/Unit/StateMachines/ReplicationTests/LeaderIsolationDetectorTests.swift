@@ -63,6 +63,19 @@ struct LeaderIsolationTests {
         #expect(leader.detector.status.disconnected == [3])
     }
 
+    @Test func `a follower that fetches after closing a connection can become unreachable`() {
+        var leader = Leader()
+        leader.detector.followerDisconnected(2, now: leader.now)
+        leader.detector.followerDisconnected(3, now: leader.now)
+        leader.run(milliseconds: 100, hasLease: true)
+        #expect(leader.detector.status.awaitingFetch == [2, 3])
+        leader.run(milliseconds: 100, hasLease: true, fetching: [2])
+        #expect(leader.detector.status.awaitingFetch == [3])
+        leader.run(milliseconds: 2_000, hasLease: false)
+        #expect(leader.detector.status.unreachable == [2])
+        #expect(leader.detector.status.disconnected == [3])
+    }
+
     @Test
     func
         `the leader isolation timeout doubles after each false alarm and resets after a stable minute`()
