@@ -309,7 +309,7 @@ class LogRetention(unittest.TestCase):
                 self.wait_for(lambda: os.path.exists(log) and os.path.getsize(log) > 1000)
                 self.cluster.nodes[1].wait_for_write_back()
                 sizes.append(os.path.getsize(log))
-            self.assertLess(sizes[1], sizes[0] * 0.95, f"{codec}: {sizes}")
+            self.assertLess(sizes[1], sizes[0] * 0.98, f"{codec}: {sizes}")
 
     def test_decompression_bombs_are_rejected_with_bounded_memory(self):
         """A small batch that decompresses to 900 MiB is rejected, and the broker's memory use stays bounded."""

@@ -154,7 +154,8 @@ class OnSeaweedFS(TieredTestCase):
             requests = self.proxy.requests[upload_requests:]
             reads = [each for each in requests if each.command == "GET" and each.path.endswith(".log")]
             bounds = (each.headers["Range"].removeprefix("bytes=").split("-") for each in reads)
-            return sorted((int(first), int(last) + 1) for first, last in bounds)
+            # The search for truncated objects reads only the last byte.
+            return sorted((int(first), int(last) + 1) for first, last in bounds if first != last)
 
         initial, group = 1 << 20, 8 << 20
         self.start(1, self.url("ahead")).start(TIMEOUT).create_tiered_topic("orders", 2700, segment_bytes=100 << 20)
