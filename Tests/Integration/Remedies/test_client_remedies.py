@@ -251,13 +251,13 @@ class Groups(RemedyCase):
 
     @ends("group-lag")
     def test_skipping_a_failing_record_frees_its_key(self):
-        self.create("payments", "1")
+        self.create("charges", "1")
         configs = "share.auto.offset.reset=earliest,share.delivery.order=key,share.retry.backoff.ms=300000"
         self.tool("configs", "--alter", "--group", "payers", "--add-config", configs)
         keyed = "bad\t0\n" + "good\t1\n" * 20 + "bad\t2\n"
-        self.tool("console-producer", "--topic", "payments", "--reader-property", "parse.key=true", input=keyed)
+        self.tool("console-producer", "--topic", "charges", "--reader-property", "parse.key=true", input=keyed)
         consumer = ShareConsumer({**self.client, "group.id": "payers", "share.acknowledgement.mode": "explicit"})
-        consumer.subscribe(["payments"])
+        consumer.subscribe(["charges"])
         received = []
 
         def has_received(count):
@@ -270,7 +270,7 @@ class Groups(RemedyCase):
         poll(lambda: has_received(21), "the other key's records")
         view = explain("group", "payers")
         (finding,) = [each for each in self.findings(view) if each["severity"] != "note"]
-        self.assertEqual(finding["evidence"], "offset 0 of payments-0 had 1 attempt, and blocks 1 record")
+        self.assertEqual(finding["evidence"], "offset 0 of charges-0 had 1 attempt, and blocks 1 record")
         consumer.close()
         (idle,) = [each for each in self.findings(view) if each["check"] == "no-members"]
         self.assertRegex(idle["evidence"], "^2 unread records")
