@@ -22,6 +22,8 @@ class ShareState(GroupCase):
         "share_coordinator_state_topic_prune_interval_ms": 500,
         "share_coordinator_cold_partition_snapshot_interval_ms": 500,
         "share_coordinator_snapshot_update_records_per_snapshot": 5,
+        # The coordinators keep the state of a topic for as long as the topic can be undeleted.
+        "deleted_topic_retention_ms": 1000,
     }
 
     def setUp(self):
