@@ -24,6 +24,8 @@ class Report:
         # Whether a server or a worker has crashed, or a module cannot be imported. A rerun must not hide that.
         self.has_crash = False
         self.skipped = {}
+        # The tests that have called `pytest.xfail`, because they do not apply to the version of the database server.
+        self.inapplicable = set()
         self.test_seconds = collections.Counter()
         # The wall seconds and the processor seconds of each module.
         self.module_seconds = {}
@@ -46,7 +48,9 @@ class Report:
             self.skipped[report.nodeid] = report.longrepr[2]
 
     def pytest_runtest_logreport(self, report):
-        if report.skipped:
+        if hasattr(report, "wasxfail"):
+            self.inapplicable.add(report.nodeid)
+        elif report.skipped:
             self.skipped[report.nodeid] = report.longrepr[2].removeprefix("Skipped: ")
         elif report.failed:
             self.record_failure(report)
@@ -89,7 +93,7 @@ class Report:
         if not self.config.option.report:
             return
         results = {
-            "count": len(self.test_seconds.keys() - self.skipped.keys()),
+            "count": len(self.test_seconds.keys() - self.skipped.keys() - self.inapplicable),
             "failures": self.failures,
             "has_crash": self.has_crash,
             "skipped": [f"{name}: {reason}" for name, reason in self.skipped.items()],

@@ -6,6 +6,8 @@ import math
 import signal
 import time
 
+import pytest
+
 from support.connect.binlog_capture import SIGNALS, BinlogTestCase, insert
 from support.connect.change_capture import ITEMS
 from support.connect.databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
@@ -499,7 +501,7 @@ class WithMySQL(Snapshots, Streaming, BinlogTestCase):
 
     def test_a_connector_resumes_after_a_transaction_with_a_tagged_gtid(self):
         if self.server.version < (8, 3):
-            self.skipTest("Tagged GTIDs need MySQL 8.3")
+            pytest.xfail("Tagged GTIDs need MySQL 8.3")
         self.server = self.start_server(1)
         self.prepare("tagged")
         self.start_streaming()

@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
@@ -112,7 +113,7 @@ class Defaults:
 
     def test_a_table_stops_if_a_cascade_may_have_deleted_rows_whose_records_have_expired(self):
         if self.kind is MySQL and self.server.version >= (9, 6):
-            self.skipTest("MySQL 9.6 logs cascades")
+            pytest.xfail("MySQL 9.6 logs cascades")
         self.begin("expired", FAMILY, table_include_list="expired.orders")
         # The consumer keeps the deleted row 1, because no repair can find its key.
         rows = [[1, 1], [2, 2], [3, 3]]
@@ -232,7 +233,7 @@ class Defaults:
 
     def check_vectors(self, since):
         if self.server.version < since:
-            self.skipTest("The server has no type VECTOR")
+            pytest.xfail("The server has no type VECTOR")
         table = "CREATE TABLE {0} (id int PRIMARY KEY, v vector(2)); INSERT INTO {0} VALUES (1, x'0000C03F00000000');"
         self.begin("vectors", table.format("early"))
         self.sql(table.format("late") + "INSERT INTO early SELECT 2, v FROM late")
@@ -249,7 +250,7 @@ class WithMySQL(Defaults, BinlogTestCase):
 
     def test_cascades_reach_a_consumer_if_the_server_leaves_them_to_innodb(self):
         if self.server.version < (9, 6):
-            self.skipTest("The option needs MySQL 9.6")
+            pytest.xfail("The option needs MySQL 9.6")
         self.server = self.start_server(1, "--innodb-native-foreign-keys=ON")
         self.check_cascades("native")
 

@@ -6,6 +6,8 @@ import shutil
 import signal
 import subprocess
 
+import pytest
+
 from support.connect.change_capture import ITEMS
 from support.connect.databases import eventually
 from support.connect.postgres_capture import SIGNALS, CaptureTestCase
@@ -88,7 +90,7 @@ class History(CaptureTestCase):
 
     def test_a_table_without_a_replica_identity_stops_on_a_standby_and_the_other_tables_continue(self):
         if self.version() < 16:
-            self.skipTest("A standby supports logical decoding from PostgreSQL 16 on")
+            pytest.xfail("A standby supports logical decoding from PostgreSQL 16 on")
         self.prepare("replayed", ITEMS + "CREATE TABLE bare (n int);")
         self.start_streaming()
         self.postgres.halt(signal.SIGINT)

@@ -3,6 +3,8 @@
 import re
 import subprocess
 
+import pytest
+
 from support.connect.change_capture import ITEMS
 from support.connect.databases import eventually
 from support.connect.postgres_capture import CaptureTestCase
@@ -164,7 +166,7 @@ class WithoutSuperuser(PublicationTestCase):
 
     def skip_if_the_trigger_is_required(self):
         if self.version() >= 18:
-            self.skipTest("The task does not start without the trigger")
+            pytest.xfail("The task does not start without the trigger")
 
     def test_an_update_succeeds_after_a_table_has_lost_its_key_while_the_connector_is_stopped(self):
         self.prepare_owner("unguarded")

@@ -97,6 +97,10 @@ class Plugin(unittest.TestCase):
         job = self.run_modules(test_skip='def test_a(self): pass\ndef test_b(self): self.skipTest("the reason")')
         self.assertEqual((job.status, job.count, job.skipped), ("ok", 1, ["test_skip.py::Sample::test_b: the reason"]))
 
+    def test_a_test_for_another_server_version_counts_neither_as_run_nor_as_skipped(self):
+        job = self.run_modules(test_old='def test_a(self): pass\ndef test_b(self): import pytest; pytest.xfail("old")')
+        self.assertEqual((job.status, job.count, job.skipped), ("ok", 1, []))
+
     def test_a_tier_runs_and_reruns_only_its_own_tests_and_imports_no_other_module(self):
         folder = pathlib.Path("Tests/Integration/Area")
         folder.mkdir(parents=True)

@@ -10,6 +10,7 @@ import tempfile
 import unittest
 
 import duckdb
+import pytest
 
 from support.cluster import BINARY, PORT_BASE
 from support.connect.databases import PASSWORD, MariaDB, MySQL, PostgreSQL, eventually
@@ -147,7 +148,7 @@ class PostgreSQLCopyTestCase(CopyTestCase):
     def create_as_ordinary_user(self, statements):
         """Runs statements as a new user without superuser rights, with which the copy then logs in."""
         if self.sql("SELECT current_setting('server_version_num')::int >= 180000") == [["t"]]:
-            self.skipTest("PostgreSQL 18 requires the event trigger")
+            pytest.xfail("PostgreSQL 18 requires the event trigger")
         self.user, self.environment["PGPASSWORD"] = f"user_{self.name}", "pw"
         self.sql(f"""CREATE USER {self.user} REPLICATION PASSWORD 'pw';
             GRANT CREATE ON DATABASE {self.name} TO {self.user}; GRANT CREATE ON SCHEMA public TO {self.user};
