@@ -15,7 +15,7 @@ from support.differential.bindings import Bindings
 from support.differential.campaign import Campaign, System
 from support.differential.comparison import Difference, first_difference
 from support.differential.generator import generate
-from support.differential.history import RESTARTS, STEADY, Disconnect, Fault, History, Request
+from support.differential.history import RESTARTS, STEADY, Batch, Cleanup, Disconnect, Fault, History, Request
 from support.differential.recordings import TranscriptCache
 from support.differential.reduction import reduce
 from support.differential.testbed import Disturbed, offsets_partition, prefixes
@@ -124,6 +124,19 @@ class Comparison(unittest.TestCase):
         self.assertIsNotNone(compare(first_api="Metadata"))
         self.assertIsNotNone(compare(first_records=records))
         self.assertIsNotNone(compare(epoch=1))
+
+    def test_a_partition_size_may_differ_slightly_only_after_the_compaction_of_a_gzip_batch(self):
+        def is_permitted(size, topic="@table", is_compressed=True):
+            batch = Batch(fields.RECORDS, is_compressed=is_compressed)
+            produce, describe = Request("a", "Produce", 4, {"Records": batch}), Request("a", "DescribeLogDirs", 2, {})
+            history = History(0, STEADY, (produce, Cleanup("@table", "compact", 0), describe))
+            path = ("Response", "Topics", f"[{topic}]", "PartitionSize")
+            return permitted.is_size_after_recompression(Difference(history, 2, path, 323, size, ()))
+
+        self.assertTrue(is_permitted(328))
+        self.assertFalse(is_permitted(400))
+        self.assertFalse(is_permitted(328, topic="@a"))
+        self.assertFalse(is_permitted(328, is_compressed=False))
 
     def test_a_missing_array_element_is_a_difference(self):
         difference = self.compare([{}, {"Members": {"[a]": {}}}], [{}, {"Members": []}])

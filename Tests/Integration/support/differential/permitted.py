@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from support.clients import schemas
-from support.differential.history import RANDOM_ACTOR, Batch, Fault, Request, repeats_partition
+from support.differential.history import RANDOM_ACTOR, Batch, Cleanup, Fault, Request, repeats_partition
 
 ABSENT, CLOSED, NO_RESPONSE = "<absent>", "connection closed", "no response"
 WAIT_EXPIRED = "The wait for the response expired."
@@ -17,6 +17,8 @@ OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_RECORD, UNRELEASED_INSTANCE_ID, INVALID_RE
 UNKNOWN_MEMBER_ID, INVALID_TXN_STATE, THROTTLING_QUOTA_EXCEEDED, PRODUCER_FENCED = 25, 48, 89, 90
 # The timestamps in ListOffsets that select the end of the log, and the record with the largest timestamp.
 LATEST_TIMESTAMP, MAX_TIMESTAMP = -1, -3
+# The number of bytes by which two compressors can differ for one of the small batches of a history.
+GZIP_DIFFERENCE_MAX = 8
 # These fields contain sentences for people.
 PROSE_FIELDS = {"ErrorMessage", "AcknowledgeErrorMessage", "BatchIndexErrorMessage", "StatusDetail", "Documentation"}
 # The rows for differences that observations do not contain: prose, the order of sets, and partial batches.
@@ -266,6 +268,18 @@ def finds_deleted_record(difference):
     is_skipped = kafka >= 0 and (martlet == -1 or martlet > kafka)
     is_largest = MAX_TIMESTAMP in values_of(difference, "Timestamp")
     return is_largest and is_skipped and follows(difference, lambda step: step.api == "DeleteRecords")
+
+
+def is_size_after_recompression(difference):
+    """Returns true if a compacted partition's size differs by no more than its rewritten gzip batches can."""
+    if (difference.api, difference.field) != ("DescribeLogDirs", "PartitionSize"):
+        return False
+    steps = difference.history.steps[: difference.index]
+    cleanups = (step for step in steps if isinstance(step, Cleanup) and step.policy == "compact")
+    is_compacted = any(f"[{step.topic}]" in difference.path for step in cleanups)
+    fields = (value for step in steps if isinstance(step, Request) for _, value in schemas.walk(step.fields))
+    compressed = sum(isinstance(each, Batch) and each.is_compressed for each in fields)
+    return is_compacted and abs(difference.martlet - difference.kafka) <= GZIP_DIFFERENCE_MAX * compressed
 
 
 def keeps_producer_after_restart(difference):
@@ -531,6 +545,7 @@ PERMITTED = (
     Entry("A static member that restarts during a rebalance", follows_fault_in_static_rebalance, Scope.HISTORY),
     Entry("The records of a partition in a Fetch response", fills_space_of_partial_batch),
     Entry("The aborted transactions in a Fetch response", lists_unneeded_aborted_transactions),
+    Entry("The size of a gzip batch that the broker compresses", is_size_after_recompression),
     Entry("The assignments after a consumer group's downgrade", is_assignment_after_downgrade, Scope.HISTORY),
     Entry("ListOffsets for the largest timestamp, if DeleteRecords has removed that record", finds_deleted_record),
     Entry(
