@@ -98,7 +98,9 @@ class StandaloneWorker:
 
     def offset(self, name):
         """Returns the committed offset of the connector's first source partition, or an empty dictionary."""
-        offsets = self.request("GET", f"/connectors/{name}/offsets")[1].get("offsets")
+        listed = self.request("GET", f"/connectors/{name}/offsets")[1].get("offsets", [])
+        # A Java worker also lists the internal partitions that Martlet's connectors have stored.
+        offsets = [each for each in listed if "internal" not in each["partition"]]
         return offsets[0]["offset"] if offsets else {}
 
     def failure(self, name):
