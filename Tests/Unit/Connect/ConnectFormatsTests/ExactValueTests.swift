@@ -60,6 +60,15 @@ import Testing
         #expect(bytes == Array(#"{"rank":7}"#.utf8))
     }
 
+    @Test func `the JSON converter invents no default for a field of a null struct`() throws {
+        let schema = Schema.struct(["rank": Self.rank.modified { $0.isOptional = false }])
+        let row = SchemaAndValue(schema.modified { $0.isOptional = true }, .null)
+        let field = try #require(try transformed("ExtractField$Value", ["field": "rank"], row))
+        #expect(throws: ConnectError.self) { try json().encode(field.value, topic: "t") }
+        let replacing = try json(["schemas.enable": "false", "replace.null.with.default": "true"])
+        #expect(try replacing.encode(field.value, topic: "t") == Array("7".utf8))
+    }
+
     @Test(arguments: [
         ([:], "2.56"), (["decimal.format": "BASE64"], #""AQA=""#),
         (["exact.values": "false"], #""AQA=""#),
