@@ -10,6 +10,8 @@ from support.security.logins import scram
 
 
 class OnKafka(declared_resources.AnyBroker, InteropTest):
+    compares_passwords = False
+
     @classmethod
     def setUpClass(cls):
         cls.cluster = SecureCluster(brokers=2)

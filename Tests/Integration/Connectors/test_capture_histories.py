@@ -228,8 +228,11 @@ class Histories:
         harmless = {history.schema for history in self.histories if history.is_harmless}
         for schema, table in (name.split(".") for name in found if not self.has_lost_transactions):
             # Events that are delivered twice add copies of the rows of a table without a key.
-            if table != "notes" or not self.has_replayed_events:
-                self.assertNotIn(schema, harmless, f"a check has found differences in {schema}.{table}")
+            has_copies = table == "notes" and self.has_replayed_events
+            # A repair that the task has requested also writes the rows whose records have expired.
+            is_refilled = self.repairs_itself and f"{schema}.{table}" in self.expired_tables
+            if not (has_copies or is_refilled):
+                self.assertNotIn(schema, harmless, f"a check has found differences in {schema}.{table}\n{log}")
         return found
 
     def assert_oracle_finds_unnoticed_changes(self):

@@ -86,6 +86,9 @@ class ResourceFiles:
 class AnyBroker(ResourceFiles):
     """The main path of both tools. The cluster needs at least two brokers."""
 
+    # Apache Kafka cannot compare a provided password with the stored password.
+    compares_passwords = True
+
     def test_topics_and_users_are_created_changed_exported_and_pruned(self):
         configs = {"retention.ms": 7200000, "min.cleanable.dirty.ratio": "0.10", "min.insync.replicas": 1}
         orders = topic("shop-orders", partitions=2, replicas=1, config=configs)
@@ -96,7 +99,8 @@ class AnyBroker(ResourceFiles):
         self.assertNotIn("shop-orders", self.tool("topics", "--list").stdout)
         self.assertIn("Applied changes: 7.", self.apply(path, **secret))
         self.converge(path)
-        self.assertIn("Nothing to change.", self.apply(path, **secret))
+        expected, code = ("Nothing to change.", 0) if self.compares_passwords else ("set the password of user", 2)
+        self.assertIn(expected, self.apply(path, "--dry-run", code=code, **secret))
         listed = self.tool("topics", "--list", properties=self.login("shop-clerk")).stdout
         self.assertEqual(listed.split(), ["shop-old", "shop-orders"])
 
