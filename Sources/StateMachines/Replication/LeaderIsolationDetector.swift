@@ -19,8 +19,8 @@ public struct LeaderIsolationDetector: Sendable {
         public var unreachable: Set<BrokerID> = []
         /// Followers that closed their connections, which happens when a process exits.
         public var disconnected: Set<BrokerID> = []
-        /// Followers that have not fetched since they closed a connection. A live follower also closes connections,
-        /// such as those that a network partition has left behind, so its next Fetch request must be reported.
+        /// Followers that have not fetched since they closed a connection. Such a follower may have exited, or may
+        /// have closed only a stale connection. Its next Fetch request shows that it is still running.
         public var awaitingFetch: Set<BrokerID> = []
 
         /// Creates the status of a leader whose followers all fetch.
