@@ -49,7 +49,7 @@ final class JSONValueDecoder {
     private func decodeValue(from json: JSONValue, _ schema: Schema) throws(ConnectError) -> Value {
         if case .null = json {
             try expansion.add(.null, schema)
-            let replacement = nulls.valueForNull(of: schema)
+            let replacement = nulls.valueForReadNull(of: schema)
             if !replacement.isNull { return replacement }
             guard schema.isOptional else {
                 throw ConnectError(

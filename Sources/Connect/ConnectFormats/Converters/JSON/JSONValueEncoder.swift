@@ -61,10 +61,8 @@ struct JSONValueEncoder {
     private func writeNull(_ layout: JSONLayout?, to writer: inout ByteWriter) throws(ConnectError)
     {
         if let schema = layout?.schema {
-            // The schema can be required although the null is real, as after `ExtractField` on a null struct.
-            if nulls == .allFields, !schema.defaultValue.isNull {
-                return try write(schema.defaultValue, layout, to: &writer)
-            }
+            let replacement = nulls.valueForWrittenNull(of: schema)
+            if !replacement.isNull { return try write(replacement, layout, to: &writer) }
             guard schema.isOptional else {
                 throw ConnectError(.data, "A value is null, but its schema \(schema) is required.")
             }

@@ -33,9 +33,16 @@ enum NullReplacement: Sendable {
         return defaultValue
     }
 
-    /// Returns the value that stands for null in an element, a key or a whole value.
-    func valueForNull(of schema: Schema) -> Value {
-        self == .allFields || !schema.isOptional ? schema.defaultValue : .null
+    /// Returns the value that is written for a null element, key or whole value.
+    ///
+    /// The schema can be required although the null is real, as after `ExtractField` on a null struct.
+    func valueForWrittenNull(of schema: Schema) -> Value {
+        self == .allFields ? schema.defaultValue : .null
+    }
+
+    /// Returns the value that is read for a null element, key or whole value.
+    func valueForReadNull(of schema: Schema) -> Value {
+        schema.isOptional ? valueForWrittenNull(of: schema) : schema.defaultValue
     }
 }
 
