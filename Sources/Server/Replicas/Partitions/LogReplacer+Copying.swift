@@ -187,7 +187,7 @@ extension LogReplacer {
             }
             // The leader section may end before the log end offset if no local records follow it.
             guard future.log.logEndOffset == source.logEndOffset else {
-                return fail(future, .failure("the leader's batches end before the local log"))
+                return fail(future, .failure("the copy and the log end at different offsets"))
             }
             try future.inheritState()
             try syncCompleteLog(future)

@@ -199,17 +199,16 @@ final class LogReplacer {
 
     /// Gives up the future log. If its directory is full, the deletion frees space for other writes.
     func targetFailed(_ future: FutureLog, _ error: LogError) {
-        let partition = future.partition
         // The directory must go offline first, so that the future log is not deleted. If the error has interrupted the
         // swap, the future log may be the partition's only log at the next startup.
-        blame(future.directory, for: error, of: partition, isRebuild: future.isRebuild)
-        if !future.isRebuild {
-            reportFailedMove(of: partition, to: future.directory, error.description)
-        }
+        blame(future.directory, for: error, of: future.partition, isRebuild: future.isRebuild)
         fail(future, .init(error))
     }
 
     func fail(_ future: FutureLog, _ obstacle: LogRebuild.Obstacle) {
+        if !future.isRebuild {
+            reportFailedMove(of: future.partition, to: future.directory, obstacle.description)
+        }
         future.partition.send { $0.failed(obstacle, now: context.loop.now) }
     }
 

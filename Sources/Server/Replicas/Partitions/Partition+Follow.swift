@@ -106,17 +106,19 @@ extension Partition {
                 "partition": name, "from": log.logEndOffset.rawValue, "to": target.rawValue,
                 "leaderEpoch": follower.leaderEpoch.rawValue,
             ])
-        _ = try log.truncate(to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
-        self.follower?.truncated(to: log.logEndOffset)
-        try logTruncated()
+        try truncateLog(to: target, movingSegmentsTo: destination)
         startRebuildIfNeeded()
         replicaManager.followerListener?.followerOffsetsChanged(self)
     }
 
-    /// Updates the replica's state after its log was truncated.
-    func logTruncated() throws(LogError) {
+    /// Truncates the log of a follower or of an idle replica, and updates the replica's state.
+    func truncateLog(to target: Offset, movingSegmentsTo destination: String?) throws(LogError) {
+        // A truncation can fail after it has removed records, which a future log must not keep.
+        defer { send { $0.logTruncated() } }
+        try log.truncate(to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
+        if role == .idle { setIdleRole(highWatermark: min(highWatermark, log.logEndOffset)) }
+        follower?.truncated(to: log.logEndOffset)
         truncationClassifier.truncated(to: log.logEndOffset)
-        send { $0.logTruncated() }
         lowerCheckpointsToLogEnd()
         syncIfNeeded()
         try forgetRemovedUnreliableRecords()

@@ -243,10 +243,7 @@ extension Partition {
             let impact = impactOfRemovingCommitted(from: target)
             let removal = Removal(reason: .mirrorCut(end), impact: impact, offset: target)
             try setAside(removal) { [self] destination throws(LogError) in
-                try log.truncate(
-                    to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
-                setIdleRole(highWatermark: min(highWatermark, log.logEndOffset))
-                try logTruncated()
+                try truncateLog(to: target, movingSegmentsTo: destination)
             }
         } catch {
             storageFailed(error)

@@ -425,6 +425,37 @@ struct FutureReplicaTests {
         replica.loop.run(.seconds(10))
         #expect(replica.partition.directory === replica.directories[1])
     }
+
+    @Test func `a damaged log moves to a directory that has space for only one copy`() throws {
+        let replica = try VirtualReplica(3, compacted)
+        replica.lead(by: 2, in: 1)
+        replica.disk.free = LogDirectoryHandle.freeBytesMin + replica.partition.log.size
+        try replica.damageBatch(at: 1)
+        replica.loop.run(.seconds(2))
+        #expect(replica.partition.replacement.obstacle == .noSpace)
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(5))
+        #expect(replica.partition.isFetchingLeaderSection)
+        #expect(replica.partition.future?.directory === replica.directories[1])
+    }
+
+    @Test func `a move drops the records that a failed truncation has removed`() throws {
+        let replica = try VirtualReplica(3, ["replica.alter.log.dirs.io.max.bytes.per.second=1"])
+        let partition = replica.partition
+        try partition.log.roll(now: 0)
+        try replica.append()
+        try partition.log.flush()
+        replica.lead(by: 2, in: 1)
+        partition.move(to: replica.directories[1])
+        replica.loop.run(.hours(1)) { partition.future?.log.logEndOffset == 4 }
+        try #require(partition.future?.log.logEndOffset == 4)
+        replica.disk.fault = { operation, path in
+            operation == "truncate" && path == partition.log.segmentPath(at: 0) ? .noSpace : nil
+        }
+        #expect(throws: LogError.self) { try partition.truncate(to: 1, movingSegmentsTo: nil) }
+        #expect(partition.log.logEndOffset == 3)
+        #expect(partition.future?.log.logEndOffset == 3)
+    }
 }
 
 @Suite("Follower on a full disk")
