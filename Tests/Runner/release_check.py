@@ -22,8 +22,8 @@ DIRECTORY = ".build/release-check"
 BINARY = ".build/release/martlet"
 # Each release gets new ranges of seeds for the simulator and for the differential test. The ranges do not change during
 # a release, so that the check repeats a failed seed after its fix.
-FIRST_SEED = 21_000_001
-FIRST_HISTORY = 22_000_001
+FIRST_SEED = 23_000_001
+FIRST_HISTORY = 24_000_001
 SEEDS_PER_PART = 500
 SEED_PARTS = 6
 PROGRESS_SECONDS = 60
