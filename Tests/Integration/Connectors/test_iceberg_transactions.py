@@ -266,7 +266,11 @@ class WithPostgreSQL(Transactions, IcebergTestCase):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             writer = pool.submit(keep_stream_behind)
             try:
-                self.wait_for_tag(lambda cut: self.rows_at_tag("documents", cut)[0]["step"] > 0)
+                self.wait_for_tag(
+                    lambda cut: (
+                        "documents" in self.names(cut["tables"]) and self.rows_at_tag("documents", cut)[0]["step"] > 0
+                    )
+                )
             finally:
                 has_ended.set()
             writer.result()
