@@ -85,6 +85,7 @@ struct ReplacementModel: Hashable {
             next += model.with { $0.isDamaged = true }.send { $0.rebuildRequired() }
             next += model.with { $0.isDamaged = false }.send { $0.rebuildEnded() }
             next += model.send { $0.compactionMissed(below: Offset(Int64(current.records))) }
+            next += model.send { $0.leaderResponded(highWatermark: .zero) }
             next += model.send { $0.attemptAbandoned() }
             next += model.send { $0.cancelled() }
             next += model.send { $0.logTruncated() }
@@ -107,7 +108,9 @@ struct ReplacementModel: Hashable {
             model.send { $0.attemptDeferred(hasSpace: false, isQueued: true, now: .zero) }
         }
         guard state.admitsAttempt(isLogDamaged: true), !isTruncating else { return deferred }
-        return send { $0.attemptStarted(keepsIntactRecords: false, now: .zero) } + deferred
+        return [false, true].flatMap { keepsIntactRecords in
+            send { $0.attemptStarted(keepsIntactRecords: keepsIntactRecords, now: .zero) }
+        } + deferred
     }
 
     private func complete(_ operation: Operation) -> [Self] {
@@ -115,7 +118,8 @@ struct ReplacementModel: Hashable {
         let failures = withFault { $0.sourceFailed() + $0.targetFailed() }
         switch operation {
         case .step:
-            return step(at: .zero) + failures + withFault { $0.step(at: Self.stalled) }
+            return step(at: .zero) + failures
+                + withFault { $0.step(at: Self.stalled) + $0.step(at: .zero, untrustedEnd: end) }
         case .comparison:
             return send {
                 $0.matchedLeader(
@@ -128,11 +132,11 @@ struct ReplacementModel: Hashable {
         }
     }
 
-    private func step(at now: Instant) -> [Self] {
+    private func step(at now: Instant, untrustedEnd: Offset = .zero) -> [Self] {
         send {
             $0.stepBegan(
                 futureLogEnd: Offset(Int64(future?.records ?? 0)),
-                logEnd: Offset(Int64(current.records)), untrustedEnd: .zero, now: now)
+                logEnd: Offset(Int64(current.records)), untrustedEnd: untrustedEnd, now: now)
         }
     }
 
