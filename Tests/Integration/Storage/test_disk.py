@@ -8,6 +8,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from support.cluster import Cluster, run
+from support.connect.databases import eventually
 from support.console.console_data import commit, committed, produce
 from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
@@ -106,6 +107,24 @@ class FullDisk(unittest.TestCase):
         self.node.wait_ready()
         acknowledged = set(before.values()) | set(done.values()) | set(after.values())
         self.assertLessEqual(acknowledged, set(self.read("orders", len(acknowledged) + 1, 10)))
+
+    def test_a_segment_frees_its_preallocated_blocks_when_space_is_low(self):
+        self.begin()
+        self.cluster.create_topic("t", 1, 1, flush_before_ack="false")
+        done, _ = self.write(self.producer(), "t", 100)
+        segment = os.path.join(self.disk.directory, "t-0", f"{0:020}.log")
+
+        def preallocated():
+            status = os.stat(segment)
+            return status.st_blocks * 512 - status.st_size
+
+        self.assertGreater(preallocated(), 2 * MIB)
+        self.disk.fill(leave=4 * MIB)
+        eventually(lambda: preallocated() < MIB // 2, lambda: f"{preallocated()} bytes are preallocated")
+        more, failed = self.write(self.producer(), "t", 10)
+        self.assertEqual((len(done), len(more), failed), (100, 10, []))
+        self.assertLess(preallocated(), MIB // 2)
+        self.assertEqual(len(self.read("t", 110)), 110)
 
     def test_retrying_producer_loses_no_record_while_the_disk_is_full(self):
         self.begin()

@@ -251,6 +251,13 @@ extension PartitionLog {
         if hasUnsynced { active.releaseIndexes() } else { active.release() }
     }
 
+    /// Frees the disk blocks that the active segment has reserved ahead of its appends, unless the topic has
+    /// `preallocate=true`. Blocks briefly on disk I/O.
+    public func endPreallocation() throws(LogError) {
+        try checkOpen()
+        if !configuration.preallocates, health.isWhole { try active.endPreallocation() }
+    }
+
     var areEpochsSaved: Bool { flushState.epochsSaved == flushState.epochsChanged }
 
     private var hasUnsynced: Bool {

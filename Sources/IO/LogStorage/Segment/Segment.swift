@@ -69,7 +69,8 @@ final class Segment {
     /// Whether the segment's `.log` file has been created.
     private(set) var isOnDisk: Bool
     private var openFile: (any File)?
-    /// The number of bytes of disk space that are preallocated for the segment file.
+    /// The number of bytes of disk space that are preallocated for the segment file, or `.max` after
+    /// `endPreallocation`.
     private var reserved = 0
     /// True if a failed write left bytes beyond `size`.
     private var hasPartialWrite = false
@@ -250,8 +251,17 @@ final class Segment {
             try file.preallocate(upTo: Int64(target))
             reserved = target
         } catch {
-            reserved = .max
+            // A failed call can leave some of the blocks allocated.
+            reserved = target
         }
+    }
+
+    /// Frees the preallocated disk blocks, including those of a previous process, and ends the preallocation. Does
+    /// nothing while the segment has a tail, which may need these blocks.
+    func endPreallocation() throws(LogError) {
+        guard size >= LogLimits.reserveFrom, reserved != .max, buffered == nil else { return }
+        try truncateFile(to: size)
+        reserved = .max
     }
 
     // MARK: Sealing and releasing

@@ -49,8 +49,8 @@ package final class FutureLog {
         keepsIntactRecords = partition.replacement.keepsIntactRecords
         initialEnd = source.logEndOffset
         log = if let copied { copied } else { try Self.openLog(of: partition, in: directory) }
+        applySettings()
         if copied != nil {
-            log.configuration = partition.settings.log
             if !isResumable { try restartAtSourceStart() }
         } else {
             try restartAtSourceStart()
@@ -87,6 +87,12 @@ package final class FutureLog {
         else { return false }
         let own = source.endOffset(of: epoch)
         return own.epoch == epoch && own.offset >= log.logEndOffset
+    }
+
+    /// Adopts the topic's settings. A copy reserves no blocks ahead, so that it needs only the space of its records.
+    func applySettings() {
+        log.configuration = partition.settings.log
+        log.configuration.reservesAhead = partition.settings.log.preallocates
     }
 
     var now: Timestamp { partition.context.loop.wallTime }

@@ -218,6 +218,13 @@ package final class LogMaintenance: LogMaintainer {
                 retryCount = 0
                 partition.checkSegmentFiles()
                 removeOldSegments(of: partition)
+                if partition.directory.isLowOnSpace, !partition.isOffline {
+                    do throws(LogError) {
+                        try partition.log.endPreallocation()
+                    } catch {
+                        partition.storageFailed(error)
+                    }
+                }
             }
             waiting.removeFirst()
         }

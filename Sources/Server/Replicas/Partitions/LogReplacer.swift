@@ -238,7 +238,10 @@ final class LogReplacer {
     private func report(_ obstacle: LogRebuild.Obstacle, of partition: Partition) {
         context.node.log.write(
             .warn, "replicaRebuildPostponed", peer: partition.name.description,
-            ["cause": obstacle.description, "effect": "The replica keeps its log and retries."])
+            [
+                "partition": partition.name, "cause": obstacle.description,
+                "effect": "The replica keeps its log and retries.",
+            ])
     }
 }
 

@@ -281,7 +281,7 @@ package final class Partition {
     func apply(_ settings: TopicSettings) {
         self.settings = settings
         log.configuration = settings.log
-        future?.log.configuration = settings.log
+        future?.applySettings()
         replicaManager.partitionsWithNewSettings.append(self)
         replicaManager.recount(self)
         guard let minInSync = leader?.minInSync, settings.minInSync > minInSync else { return }
@@ -328,6 +328,7 @@ package final class Partition {
         if isFollowing { replicaManager.followerListener?.followingEnded(self) }
         if new !== directory { syncState = .idle }
         (log, directory) = (opened, new)
+        log.configuration = settings.log
         do throws(LogError) {
             if let leader { try log.beginEpoch(leader.leaderEpoch) }
             try log.setHasOtherReplicas(assigned.replicas != [context.nodeID])

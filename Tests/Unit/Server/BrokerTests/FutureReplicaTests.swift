@@ -439,6 +439,21 @@ struct FutureReplicaTests {
         #expect(replica.partition.future?.directory === replica.directories[1])
     }
 
+    @Test func `a move reserves no blocks ahead of its copy`() throws {
+        let replica = try VirtualReplica(0)
+        replica.lead(by: 2, in: 1)
+        try replica.partition.appendFetched(VirtualReplica.batch(of: 200_000, from: 0))
+        try #require(replica.partition.log.size > 1 << 20)
+        replica.disk.fault = { operation, path in
+            #expect(operation != "preallocate" || !path.hasPrefix("/other/orders-0"))
+            return nil
+        }
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+        #expect(replica.partition.log.configuration.reservesAhead)
+    }
+
     @Test func `a move drops the records that a failed truncation has removed`() throws {
         let replica = try VirtualReplica(3, ["replica.alter.log.dirs.io.max.bytes.per.second=1"])
         let partition = replica.partition
