@@ -111,20 +111,24 @@ class FullDisk(unittest.TestCase):
     def test_a_segment_frees_its_preallocated_blocks_when_space_is_low(self):
         self.begin()
         self.cluster.create_topic("t", 1, 1, flush_before_ack="false")
-        done, _ = self.write(self.producer(), "t", 100)
+        producer = self.producer()
+        count = len(self.write(producer, "t", 50)[0])
         segment = os.path.join(self.disk.directory, "t-0", f"{0:020}.log")
 
         def preallocated():
             status = os.stat(segment)
             return status.st_blocks * 512 - status.st_size
 
-        self.assertGreater(preallocated(), 2 * MIB)
+        # The reservation doubles whenever the records have used it up.
+        while preallocated() < 2 * MIB and count < 100:
+            count += len(self.write(producer, "t", 5)[0])
+        self.assertGreaterEqual(preallocated(), 2 * MIB)
         self.disk.fill(leave=4 * MIB)
         eventually(lambda: preallocated() < MIB // 2, lambda: f"{preallocated()} bytes are preallocated")
-        more, failed = self.write(self.producer(), "t", 10)
-        self.assertEqual((len(done), len(more), failed), (100, 10, []))
+        done, failed = self.write(producer, "t", 10)
+        self.assertEqual((len(done), failed), (10, []))
         self.assertLess(preallocated(), MIB // 2)
-        self.assertEqual(len(self.read("t", 110)), 110)
+        self.assertEqual(len(self.read("t", count + 10)), count + 10)
 
     def test_retrying_producer_loses_no_record_while_the_disk_is_full(self):
         self.begin()
