@@ -119,7 +119,7 @@ class FullDisk(unittest.TestCase):
             status = os.stat(segment)
             return status.st_blocks * 512 - status.st_size
 
-        # The reservation doubles whenever the records have used it up.
+        # The segment preallocates more space only after the records have filled the previous allocation.
         while preallocated() < 2 * MIB and count < 100:
             count += len(self.write(producer, "t", 5)[0])
         self.assertGreaterEqual(preallocated(), 2 * MIB)

@@ -251,8 +251,8 @@ extension PartitionLog {
         if hasUnsynced { active.releaseIndexes() } else { active.release() }
     }
 
-    /// Frees the disk blocks that the active segment has reserved ahead of its appends, unless the topic has
-    /// `preallocate=true`. Blocks briefly on disk I/O.
+    /// Frees the preallocated disk space of the active segment, unless the topic has `preallocate=true` or the log is
+    /// damaged. Blocks briefly on disk I/O.
     public func endPreallocation() throws(LogError) {
         try checkOpen()
         if !configuration.preallocates, health.isWhole { try active.endPreallocation() }

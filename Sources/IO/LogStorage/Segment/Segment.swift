@@ -256,8 +256,8 @@ final class Segment {
         }
     }
 
-    /// Frees the preallocated disk blocks, including those of a previous process, and ends the preallocation. Does
-    /// nothing while the segment has a tail, which may need these blocks.
+    /// Frees the preallocated disk space, even if it was allocated before a restart, and preallocates no more for this
+    /// segment. Does nothing while the segment has a tail, because writing the tail may need that space.
     func endPreallocation() throws(LogError) {
         guard size >= LogLimits.reserveFrom, reserved != .max, buffered == nil else { return }
         try truncateFile(to: size)

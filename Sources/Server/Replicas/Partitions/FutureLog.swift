@@ -89,7 +89,7 @@ package final class FutureLog {
         return own.epoch == epoch && own.offset >= log.logEndOffset
     }
 
-    /// Adopts the topic's settings. A copy reserves no blocks ahead, so that it needs only the space of its records.
+    /// Applies the topic config. A future log preallocates disk space only if the topic has `preallocate=true`.
     func applySettings() {
         log.configuration = partition.settings.log
         log.configuration.reservesAhead = partition.settings.log.preallocates

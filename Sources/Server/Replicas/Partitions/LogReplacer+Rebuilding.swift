@@ -74,7 +74,7 @@ extension LogReplacer {
     /// To start, a rebuild needs free space of twice the log's size. A running rebuild is aborted if the free space
     /// falls below half the log's size, so that space remains for producers.
     ///
-    /// A rebuild that completes a move only needs a target that is not full. Otherwise each would wait for the other.
+    /// A rebuild that has replaced a move only needs a target that is not full, as the move did.
     func hasSpace(forRebuildOf partition: Partition, isStarting: Bool) -> Bool {
         let target = futureLog(of: partition)?.directory ?? partition.directory
         guard target === partition.directory else { return !target.isFull }

@@ -426,7 +426,7 @@ struct FutureReplicaTests {
         #expect(replica.partition.directory === replica.directories[1])
     }
 
-    @Test func `a damaged log moves to a directory that has space for only one copy`() throws {
+    @Test func `a rebuild replaces a move whose target has space for only one copy`() throws {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
         replica.disk.free = LogDirectoryHandle.freeBytesMin + replica.partition.log.size
@@ -439,7 +439,7 @@ struct FutureReplicaTests {
         #expect(replica.partition.future?.directory === replica.directories[1])
     }
 
-    @Test func `a move reserves no blocks ahead of its copy`() throws {
+    @Test func `a future log preallocates no disk space`() throws {
         let replica = try VirtualReplica(0)
         replica.lead(by: 2, in: 1)
         try replica.partition.appendFetched(VirtualReplica.batch(of: 200_000, from: 0))

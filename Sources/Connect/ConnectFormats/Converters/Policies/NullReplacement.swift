@@ -33,14 +33,15 @@ enum NullReplacement: Sendable {
         return defaultValue
     }
 
-    /// Returns the value that is written for a null element, key or whole value.
+    /// Returns the value that a converter serializes in place of a null that is not a struct field.
     ///
-    /// The schema can be required although the null is real, as after `ExtractField` on a null struct.
+    /// A required schema does not justify the default, because `ExtractField` on a null struct produces a null with the
+    /// field's required schema.
     func valueForWrittenNull(of schema: Schema) -> Value {
         self == .allFields ? schema.defaultValue : .null
     }
 
-    /// Returns the value that is read for a null element, key or whole value.
+    /// Returns the value that a converter deserializes from a null that is not a struct field.
     func valueForReadNull(of schema: Schema) -> Value {
         schema.isOptional ? valueForWrittenNull(of: schema) : schema.defaultValue
     }
