@@ -229,8 +229,10 @@ class Resources(SingleNodeCase):
             self.assertEqual(found["lag"], 6)
             self.assertAlmostEqual(found["lagSeconds"], 3_600, delta=300)
         console.post("records/produce", topic="lagging", partition=1, value="x" * 1000)
-        topic = console.wait("topic", lambda topic: topic["size"] > 1000, name="lagging")
-        self.assertGreater(max(topic["history"]["recordsPerSecond"]), 0)
+        # The size and the rate of one record can belong to different samples.
+        topic = console.wait(
+            "topic", lambda topic: topic["size"] > 1000 and any(topic["history"]["recordsPerSecond"]), name="lagging"
+        )
         self.assertEqual((topic["records"], [reader["id"] for reader in topic["groups"]]), (21, [group]))
         for request, targets in [
             ({"to": "earliest"}, [0, 0]),

@@ -70,14 +70,15 @@ class Compaction(unittest.TestCase):
         self.assertEqual(producer.flush(60), 0)
         line = re.compile(r"logCompacted partition=(one|two)-0 .*bytesRead=(\d+) bytesWritten=(\d+)")
         deadline = time.monotonic() + 90
-        while len({topic for topic, _, _ in line.findall(node.tail(10_000))}) < 2:
+        while True:
+            found = line.findall(node.tail(10_000))
+            size = sum(int(read) + int(written) for _, read, written in found)
+            if size > 4_000_000 and {topic for topic, _, _ in found} == {"one", "two"}:
+                break
             self.assertLess(time.monotonic(), deadline, "the logs are not compacted")
             time.sleep(0.05)
         seen = time.monotonic() - began
-        found = line.findall(node.tail(10_000))
-        size = sum(int(read) + int(written) for _, read, written in found)
         # The throttle delays after the I/O, so allow for the last chunk of each log.
-        self.assertGreater(size, 4_000_000)
         self.assertGreater(seen, (size - 2 * (2 << 20)) / rate)
         print(f"{size / 1e6:.1f} MB in {seen:.1f} s ... ", end="", flush=True)
         reported = {}
