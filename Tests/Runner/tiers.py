@@ -55,16 +55,21 @@ def programs_of(modules):
 
 
 def defines(path, names):
-    """Whether a Swift test target defines a suite, or a Python module defines a class and a method of that class."""
+    """Whether a Swift test target defines a suite, or a Python module defines a class and a method of that class.
+
+    The class may inherit the method from another class of the same module.
+    """
     if path.is_dir():
         suite = re.compile(rf"\b(?:struct|class|enum) {re.escape('::'.join(names))}\b")
         return any(suite.search(file.read_text()) for file in path.rglob("*.swift"))
-    scope = ast.parse(path.read_text())
-    for name in names:
-        scope = next((node for node in scope.body if getattr(node, "name", None) == name), None)
-        if scope is None:
-            return False
-    return True
+    defined = set()
+    for node in ast.parse(path.read_text()).body:
+        if isinstance(node, ast.ClassDef):
+            bases = {ast.unparse(base) for base in node.bases}
+            inherited = {member[1] for member in defined if member[0] in bases and member[1:]}
+            own = {child.name for child in node.body if isinstance(child, ast.FunctionDef)}
+            defined |= {(node.name,), *((node.name, method) for method in own | inherited)}
+    return tuple(names) in defined
 
 
 class Selection(typing.NamedTuple):

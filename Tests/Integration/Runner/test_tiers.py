@@ -48,6 +48,12 @@ class SampleTable(unittest.TestCase):
         self.assertEqual(table.tier_of("Area/test_listed.py::Listed::test_again"), "core")
         self.assertEqual([module.stem for module in table.select(["ci"], ["broker"]).modules], ["test_listed"])
 
+    def test_an_entry_can_name_a_test_that_its_class_inherits(self):
+        module = "class Base:\n    def test_a(self): pass\nclass Derived(Base): pass\nclass Other: pass"
+        derived, other = "Area/test_listed.py::Derived::test_a", "Area/test_listed.py::Other::test_a"
+        table = self.table(f'ci = ["{derived}", "{other}"]', **{"Tests/Integration/Area/test_listed.py": module})
+        self.assertEqual(table.errors(), [f"[broker] lists {other}, which does not exist."])
+
     def test_each_suite_of_a_swift_target_is_selected_by_exactly_its_own_tier(self):
         table = self.table('ci = ["LogTests::FastTests"]')
         fast, others = ["LogTests.FastTests", "LogTests.FastTests/a()"], ["LogTests.FastTestsToo/a()", "LogTests.a()"]
