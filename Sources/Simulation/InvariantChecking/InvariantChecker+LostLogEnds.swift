@@ -8,6 +8,12 @@ extension InvariantChecker {
         partitions.willLoseLogEnd(of: key, on: node)
     }
 
+    /// Records that fault injection may remove the end of every log on a stopped node, including the logs of internal
+    /// topics.
+    package func willLoseAllLogEnds(on node: BrokerID) {
+        for key in partitions.partitionStates.keys { partitions.willLoseLogEnd(of: key, on: node) }
+    }
+
     /// Returns true if a replica lost the end of its log, and then became the partition's leader before it had fetched
     /// the lost records again. The simulation accepts such an election only if all of the lost records were
     /// uncommitted.

@@ -48,8 +48,12 @@ final class NodeDiskRegistry {
         let path: String
 
         init(_ partition: TopicPartition, in directory: String) {
+            self.init(name: partition.description, in: directory)
+        }
+
+        init(name: String, in directory: String) {
             self.directory = directory
-            path = "\(directory)/\(partition)"
+            path = "\(directory)/\(name)"
         }
     }
     /// The last known location of each replica. A failed log directory may still hold a copy that the node abandoned.
@@ -162,13 +166,29 @@ final class NodeDiskRegistry {
         of partition: TopicPartition, of node: BrokerID, on disk: SimulatedDisk?
     ) -> LogLocation {
         if let last = locations[ReplicaName(node: node, partition: partition)],
-            directories.count == 1 || disk?.directory(at: last.path) != nil
+            disk?.directory(at: last.path) != nil
         {
             return last
         }
-        let others = directories.dropFirst().lazy.map { LogLocation(partition, in: $0) }
-        return others.first { disk?.directory(at: $0.path) != nil }
-            ?? LogLocation(partition, in: directories[0])
+        let all = (directories.dropFirst() + [directories[0]]).lazy.map {
+            LogLocation(partition, in: $0)
+        }
+        return all.first { disk?.directory(at: $0.path) != nil }
+            ?? futureLocation(of: partition, on: disk) ?? LogLocation(partition, in: directories[0])
+    }
+
+    /// Returns the location of the partition's future log, or nil if the disk has none. After a crash between the two
+    /// renames of a swap, that log is the replica's only log, and the next startup promotes it.
+    private func futureLocation(of partition: TopicPartition, on disk: SimulatedDisk?)
+        -> LogLocation?
+    {
+        for directory in directories {
+            for name in disk?.directory(at: directory)?.entries.keys.sorted() ?? [] {
+                guard case .future(partition, _) = LogDirectoryName(name) else { continue }
+                return LogLocation(name: name, in: directory)
+            }
+        }
+        return nil
     }
 
     /// Returns the recovery point in the node's durable checkpoint file. Log recovery does not validate data below it.

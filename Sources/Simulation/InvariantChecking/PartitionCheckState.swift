@@ -94,6 +94,11 @@ final class PartitionCheckState {
     /// The replicas that can be elected leader: the ISR and the ELR.
     var candidates: [BrokerID] { (newest?.isr ?? []) + (newest?.eligibleLeaderReplicas ?? []) }
 
+    /// Returns the last observed state of the node's replica, or nil if the replica was never observed.
+    func newestObservation(of node: BrokerID) -> ReplicaObservation? {
+        observations.filter { $0.key.node == node }.max { $0.key.number < $1.key.number }?.value
+    }
+
     /// Returns whether the node is allowed to lack committed records.
     func isExempt(_ node: BrokerID) -> Bool {
         exempted.contains(node) || corruptReplicas.contains(node) || uncleanLeader == node

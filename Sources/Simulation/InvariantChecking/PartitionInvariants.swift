@@ -108,6 +108,12 @@ final class PartitionInvariants {
             track.exempted.remove(node)
             track.removedAtEpoch[node] = state.partitionEpoch
         }
+        if let leader = state.leader, !track.isExempt(leader),
+            let logEnd = track.newestObservation(of: leader)?.logEndOffset,
+            let end = track.endsBeforeLoss[leader]
+        {
+            recordGap(on: leader, logEnd: logEnd, endBeforeLoss: end, track)
+        }
         for candidate in candidates where !track.isExempt(candidate) {
             checkComplete(candidate, track)
         }
@@ -207,9 +213,15 @@ final class PartitionInvariants {
         if status.isLeader, status.newestEpochStart ?? status.logEndOffset < end {
             track.hadLeaderWithLostEnd = true
         }
-        // If the journal has restored only the newest of the lost batches, the log has its end again, but has a gap.
-        // That log can win an election before its repair, so the checker treats it as a corrupt log.
-        if !track.isVolatile, status.logEndOffset >= end,
+        recordGap(on: node, logEnd: status.logEndOffset, endBeforeLoss: end, track)
+    }
+
+    /// Treats a log as corrupt if it has its end again after a loss, but has a gap. That happens if the journal has
+    /// restored only the newest of the lost batches. Such a log can win an election before its repair.
+    private func recordGap(
+        on node: BrokerID, logEnd: Offset, endBeforeLoss end: Offset, _ track: PartitionCheckState
+    ) {
+        if !track.isVolatile, logEnd >= end,
             let log = disks.log(of: node, track.name, .visible),
             track.committed.difference(from: log, in: .zero..<min(end, track.committed.end)) != nil
         {

@@ -74,7 +74,14 @@ package final class TieredStorageInvariants {
 
     /// Allows all segments that are now in the bucket to remain there at the end of the run. Call this method when the
     /// remote log metadata is lost, because the brokers may then never delete these segments.
-    package func allowLeaksOfExistingSegments() {
+    ///
+    /// - Parameter pendingKeys: The keys of the failed uploads that will still take effect. Their segments may also
+    ///   remain.
+    package func allowLeaksOfExistingSegments(and pendingKeys: [String]) {
+        for (name, _) in pendingKeys.compactMap(keys.parse) {
+            let partition = TopicPartition(Identifier(name.topic), name.partition)
+            segments[partition, default: [:]][name, default: Segment()].mayLeak = true
+        }
         segments = segments.mapValues { segments in
             segments.mapValues { segment in
                 var segment = segment

@@ -43,8 +43,8 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     public var onRead: ((_ key: String, _ range: Range<Int64>) -> Void)?
     /// The number of requests that have reached the store.
     public private(set) var requestCount = 0
-    /// The number of failed uploads and deletions that will still take effect.
-    public private(set) var pendingLateWrites = 0
+    /// The object's key for each failed upload or deletion that will still take effect.
+    public private(set) var pendingLateWrites: [String] = []
 
     private let time: VirtualTime
     private var random: PRNG
@@ -77,8 +77,11 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     }
 
     /// Handles a request that has reached the store, and returns the result that the client receives.
+    ///
+    /// - Parameter changedKey: The key of the object that the request uploads or deletes, or nil if it only reads.
     func handle<Value>(
-        _ request: String, isWrite: Bool, effect: @escaping () -> Result<Value, ObjectStorageError>
+        _ request: String, changing changedKey: String?,
+        effect: @escaping () -> Result<Value, ObjectStorageError>
     ) -> Result<Value, ObjectStorageError> {
         func failure(_ kind: ObjectStorageError.Kind, _ cause: String)
             -> Result<Value, ObjectStorageError>
@@ -89,11 +92,13 @@ public final class SimulatedObjectStore: @unchecked Sendable {
         time.trace.record(.arrival, UInt64(requestCount), UInt64(objects.count), at: time.now)
         if let outage { return failure(outage, "failed during an outage") }
         if happens(faults.failurePercent) { return failure(.unavailable, "failed") }
-        if isWrite, happens(faults.lateWritePercent) {
-            pendingLateWrites += 1
+        if let changedKey, happens(faults.lateWritePercent) {
+            pendingLateWrites.append(changedKey)
             let delay = Int.random(in: faults.lateWriteDelay, using: &random)
             time.schedule(after: .microseconds(delay)) { [self] in
-                pendingLateWrites -= 1
+                if let index = pendingLateWrites.firstIndex(of: changedKey) {
+                    pendingLateWrites.remove(at: index)
+                }
                 _ = effect()
             }
             return failure(.unavailable, "timed out")

@@ -18,7 +18,7 @@ final class SimulatedObjectStoreClient: ObjectStorage, @unchecked Sendable {
 
     func read(_ key: String, range: Range<Int64>, completion: @escaping Completion<SharedBytes>) {
         precondition(!range.isEmpty && range.lowerBound >= 0, "the byte range is empty or negative")
-        send("GET \(key)", isWrite: false, completion) { [store] in store.read(key, range: range) }
+        send("GET \(key)", changing: nil, completion) { [store] in store.read(key, range: range) }
     }
 
     func write(
@@ -34,31 +34,31 @@ final class SimulatedObjectStoreClient: ObjectStorage, @unchecked Sendable {
                 return completion(.failure(error))
             }
             let bytes = writer.finish()
-            send("PUT \(key)", isWrite: true, completion) { [store] in
+            send("PUT \(key)", changing: key, completion) { [store] in
                 store.change(key, to: bytes, mode: mode)
             }
         }
     }
 
     func delete(_ key: String, completion: @escaping Completion<Void>) {
-        send("DELETE \(key)", isWrite: true, completion) { [store] in
+        send("DELETE \(key)", changing: key, completion) { [store] in
             store.change(key, to: nil, mode: .overwrite)
         }
     }
 
     func list(prefix: String, after key: String?, completion: @escaping Completion<ObjectListing>) {
-        send("LIST \(prefix)", isWrite: false, completion) { [store] in
+        send("LIST \(prefix)", changing: nil, completion) { [store] in
             .success(store.list(prefix: prefix, after: key))
         }
     }
 
     private func send<Value>(
-        _ request: String, isWrite: Bool, _ completion: @escaping Completion<Value>,
+        _ request: String, changing key: String?, _ completion: @escaping Completion<Value>,
         effect: @escaping () -> Result<Value, ObjectStorageError>
     ) {
         guard process.isAlive else { return }
         time.schedule(after: time.lag + store.randomTravelTime()) { [self] in
-            let result = store.handle(request, isWrite: isWrite, effect: effect)
+            let result = store.handle(request, changing: key, effect: effect)
             runInProcess(after: store.randomTravelTime()) { completion(result) }
         }
     }

@@ -115,9 +115,7 @@ extension FaultInjector {
         replaced = node.id
         cluster.checker.exempt(node.id)
         restart(node) {
-            for partition in allPartitions {
-                cluster.checker.willLoseLogEnd(of: partition, on: node.id)
-            }
+            cluster.checker.willLoseAllLogEnds(on: node.id)
             for path in paths { damage(path, on: node) }
         }
         return true

@@ -52,7 +52,7 @@ extension TieredCluster {
         var stored: [StoredSegment] = []
         restartWithEmptyMetadataTopic(using: admin) {
             stored = readBucket()
-            invariants.allowLeaksOfExistingSegments()
+            invariants.allowLeaksOfExistingSegments(and: store.pendingLateWrites)
         }
         cluster.wait(0...1_500)
         for partition in partitions {

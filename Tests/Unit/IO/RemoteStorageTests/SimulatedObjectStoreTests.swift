@@ -32,10 +32,10 @@ import Testing
         store.faults.lateWritePercent = 100
         client.write("a", bytes: [1], mode: .overwrite, completion: outcomes.record)
         #expect(time.advance(atMost: .seconds(1)) { outcomes.all == ["unavailable"] })
-        #expect(store.keys.isEmpty && store.pendingLateWrites == 1)
+        #expect(store.keys.isEmpty && store.pendingLateWrites == ["a"])
         process.end()
         time.advance(.seconds(30))
-        #expect(store["a"] == [1] && store.pendingLateWrites == 0)
+        #expect(store["a"] == [1] && store.pendingLateWrites.isEmpty)
     }
 
     @Test func `a paused process gets its completions later, and an ended process gets none`() {
