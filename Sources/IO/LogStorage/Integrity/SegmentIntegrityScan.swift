@@ -153,12 +153,16 @@ public struct SegmentIntegrityScan: Sendable {
         var (start, next) = (point, span?.end ?? end)
         // Only a consecutive span shows which of two overlapping batches has the wrong offsets.
         let search = BatchSearch(file: file, end: next.position)
-        let foundOffset = try search.header(at: position)?.baseOffset ?? expected
+        let header = try search.header(at: position)
+        let foundOffset = header?.baseOffset ?? expected
         let overlaps = span?.epoch == nil && foundOffset < expected
         // The batch after a corrupt range has supplied its own base offset, so only this batch could confirm it.
         let isUnconfirmed =
             previous.position == damage.last?.end.position && foundOffset != expected
         if overlaps || isUnconfirmed || next.offset <= expected { start = previous }
+        if let header, let span, let resumed = startOfShiftedBatches(endingWith: header, in: span) {
+            start = resumed
+        }
         // A wrong digest does not show which of the span's batches is corrupt.
         if try span?.hasWrongDigest(in: file) != true,
             let found = try search.nextBatch(after: position, expected: start.offset),
@@ -168,6 +172,20 @@ public struct SegmentIntegrityScan: Sendable {
                 segment: baseOffset, position: found.position, offset: found.header.baseOffset)
         }
         return skip(from: start, to: next, reason)
+    }
+
+    /// Returns the end of the previous corrupt range, if the batches from there to `header` agree with each other but
+    /// not with the end of their span. All of these batches then have wrong base offsets.
+    private func startOfShiftedBatches(endingWith header: RecordBatchHeader, in span: LocatedSpan)
+        -> LogPoint?
+    {
+        guard span.epoch != nil, header.baseOffset == expected, let resumed = damage.last?.end,
+            resumed.position > span.start.position
+        else { return nil }
+        let isLast = position + header.sizeInBytes == span.end.position
+        let fits =
+            isLast ? header.nextOffset == span.end.offset : header.nextOffset < span.end.offset
+        return fits ? nil : resumed
     }
 
     private mutating func skip(from start: LogPoint, to next: LogPoint, _ reason: String)

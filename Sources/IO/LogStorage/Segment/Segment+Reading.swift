@@ -14,7 +14,10 @@ extension Segment {
         return try position(of: offset, &window)
     }
 
-    func position(of offset: Offset, _ window: inout ScanWindow) throws(LogError) -> Int {
+    /// - Parameter verifies: True to throw if the base offset of the batch contradicts the batches before it.
+    func position(of offset: Offset, verifies: Bool = false, _ window: inout ScanWindow)
+        throws(LogError) -> Int
+    {
         if offset >= nextOffset || size == 0 { return size }
         if offset <= baseOffset { return 0 }
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
@@ -22,13 +25,15 @@ extension Segment {
         if let skipped, offset < skipped.end.offset { return skipped.start.position }
         let start = max(
             try offsetIndex.floor(offset: offset)?.position ?? 0, skipped?.end.position ?? 0)
-        if start >= 0, start < size, let found = try scanForOffset(from: start, to: offset, &window)
+        if start >= 0, start < size,
+            let found = try scanForOffset(from: start, to: offset, verifies, &window)
         {
             return found
         }
         // The index entry is wrong (written by another program, or a write was lost). The log file is authoritative, so
         // scan it from the start.
-        guard start != 0, let found = try scanForOffset(from: 0, to: offset, &window) else {
+        guard start != 0, let found = try scanForOffset(from: 0, to: offset, verifies, &window)
+        else {
             return size
         }
         return found
@@ -49,17 +54,31 @@ extension Segment {
 
     /// Scans from `start` to the first batch whose last offset is at or above `offset`. Returns nil if `start` is not a
     /// batch boundary or lies beyond that batch.
-    private func scanForOffset(from start: Int, to offset: Offset, _ window: inout ScanWindow)
+    private func scanForOffset(
+        from start: Int, to offset: Offset, _ verifies: Bool, _ window: inout ScanWindow
+    )
         throws(LogError) -> Int?
     {
         var scanner = BatchScanner(
             try file(), from: start, to: size, window: LogLimits.lookupWindow, reusing: window)
         defer { window = scanner.window }
         var reached: Offset?
+        // The base offset that follows from the lengths of the earlier batches, which their CRCs cover.
+        var expected: Offset? = start == 0 ? baseOffset : nil
         while let header = try scanner.header() {
             if reached == nil, start > 0, header.baseOffset > offset { return nil }
-            if header.lastOffset >= offset { return scanner.position }
-            reached = header.nextOffset
+            let base = expected ?? header.baseOffset
+            if header.lastOffset >= offset {
+                if verifies, header.baseOffset != base,
+                    spans.areConsecutive(in: start..<scanner.position + 1)
+                {
+                    throw Self.misplacedBatch(at: offset)
+                }
+                return scanner.position
+            }
+            (reached, expected) = (
+                header.nextOffset, base + (header.nextOffset - header.baseOffset)
+            )
             scanner.skip(header)
         }
         guard let fault = scanner.batchError else { return size }

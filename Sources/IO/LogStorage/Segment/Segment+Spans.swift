@@ -101,12 +101,13 @@ extension Segment {
     /// Returns the byte position of the batch that contains `offset`.
     ///
     /// A corrupt base offset can lead the lookup to the wrong batch. Unlike `position(of:)`, this method therefore runs
-    /// two checks, and throws if either check fails:
+    /// three checks, and throws if any of them fails:
     ///
     /// 1. The batch must contain `offset`.
     /// 2. The next batch must follow without an offset gap.
+    /// 3. The batch must continue the start of its span, or the batches that the lookup has passed.
     ///
-    /// The method skips both checks if the position is cached, or if this part of the segment may have legitimate
+    /// The method skips the checks if the position is cached, or if this part of the segment may have legitimate
     /// offset gaps.
     ///
     /// - Parameter bound: The second check runs only if the batch ends below this offset.
@@ -114,7 +115,7 @@ extension Segment {
         throws(LogError) -> Int
     {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
-        let position = try position(of: offset, &window)
+        let position = try position(of: offset, verifies: true, &window)
         if offset >= baseOffset {
             try verifyBatch(at: position, containing: offset, below: bound, window)
         }
@@ -145,6 +146,11 @@ extension Segment {
         guard position < end.position else { throw Self.misplacedBatch(at: offset) }
         guard let header = try header(at: position, window) else { return }
         guard header.baseOffset <= offset else { throw Self.misplacedBatch(at: offset) }
+        if let span = spans.span(at: position), span.epoch != nil, span.start.position == position,
+            span.start.offset != header.baseOffset
+        {
+            throw Self.misplacedBatch(at: offset)
+        }
         guard header.nextOffset < bound else { return }
         let next = position + header.sizeInBytes
         let following =
@@ -199,6 +205,13 @@ extension Segment {
 }
 
 extension SegmentSpans {
+    /// Returns true if the manifest shows that no batch in the byte range `bytes` follows an offset gap.
+    func areConsecutive(in bytes: Range<Int>) -> Bool {
+        var areConsecutive = bytes.upperBound <= end.position
+        forEach(in: bytes) { if $0.epoch == nil { areConsecutive = false } }
+        return areConsecutive
+    }
+
     /// Returns true if the header of `batch`, which is at `point`, agrees with the log's manifest file.
     ///
     /// If `batch` is the first batch of a sparse span, this method also verifies the span's digest.

@@ -193,6 +193,42 @@ struct SegmentCorruptionTests {
         }
     }
 
+    @Test func `equally shifted batches after a corrupt batch are damaged`() throws {
+        let test = try written()
+        let batchSize = try #require(test.system.contents(path("log"))).count / 5
+        try flip(0, of: 3 * batchSize - 1, "log", test)
+        // The base offsets change from 6 to 5, and from 8 to 7.
+        for bit in 0..<2 { try flip(bit, of: 3 * batchSize + 7, "log", test) }
+        for bit in 0..<4 { try flip(bit, of: 4 * batchSize + 7, "log", test) }
+        #expect(try scrub(test) == [4..<10])
+    }
+
+    @Test func `a read fails if its batch and the next batch are equally shifted`() throws {
+        let test = try written()
+        let batchSize = try #require(test.system.contents(path("log"))).count / 5
+        // The base offsets change from 6 to 5, and from 8 to 7.
+        for bit in 0..<2 { try flip(bit, of: 3 * batchSize + 7, "log", test) }
+        for bit in 0..<4 { try flip(bit, of: 4 * batchSize + 7, "log", test) }
+        let error = #expect(throws: LogError.self) {
+            try test.log.read(from: 6, upTo: 10, maxBytes: 1 << 20, minOneBatch: true)
+        }
+        #expect(error?.isCorruption == true)
+    }
+
+    @Test func `a read fails if the first two batches of a segment are equally shifted`() throws {
+        var test = try written()
+        try test.stopAndStart()
+        let path = TestLog.directory + "/00000000000000000010.log"
+        var bytes = try #require(test.system.contents(path))
+        (bytes[7], bytes[bytes.count / 5 + 7]) = (9, 11)
+        test.system.write(bytes, to: path)
+        for segment in test.log.segments { segment.release() }
+        let error = #expect(throws: LogError.self) {
+            try test.log.read(from: 10, upTo: 14, maxBytes: 1 << 20, minOneBatch: true)
+        }
+        #expect(error?.isCorruption == true)
+    }
+
     @Test func `damage that the scrubber has found does not hold back the recovery point`() throws {
         var test = try written()
         try flip(3, of: 300, "log", test)
