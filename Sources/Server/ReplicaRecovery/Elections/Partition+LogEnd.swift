@@ -22,9 +22,16 @@ extension Partition {
         guard !isOffline, assigned.leaderEpoch == request.leaderEpoch else { return nil }
         // A replica outside the ELR may have committed records that it has never synced to disk. The controller can
         // elect that replica because of the reported log end offset, so the replica syncs its log before it reports.
-        let eligible = context.image.partition(request.key)?.eligibleLeaderReplicas ?? []
+        let state = context.image.partition(request.key)
+        let eligible = state?.eligibleLeaderReplicas ?? []
         if !eligible.contains(context.nodeID), startSyncOfUnsyncedRecords() { return nil }
-        let summary = logSummary(epochCount: ReplicaLogEnd.epochsMax)
+        // No other replica may have the damaged records above the high watermark. No follower could then catch up with
+        // this replica, so it must not win against a candidate because of its uncommitted records.
+        let hidesTail =
+            state?.electionCandidates.contains(context.nodeID) == false
+            && log.health.damagedRanges.contains { $0.offsets.upperBound > highWatermark }
+        let summary = logSummary(
+            epochCount: ReplicaLogEnd.epochsMax, upTo: hidesTail ? highWatermark : nil)
         return ReplicaLogEnd(
             request: request, startOffset: log.earliestOffset, endOffset: summary.endOffset,
             highWatermark: min(highWatermark, summary.endOffset), epochEnds: summary.epochEnds)
@@ -41,13 +48,17 @@ extension Partition {
     /// - Log recovery has marked the batch as unreliable, and no leader has confirmed the log since then. A leader
     ///   confirms the log by sending further records. Confirmed batches must count, or a shorter log could win the
     ///   election.
-    func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
+    ///
+    /// - Parameter limit: The offset at which the result ends at the latest.
+    func logSummary(epochCount: Int, upTo limit: Offset? = nil) -> (
+        endOffset: Offset, epochEnds: [OffsetAndEpoch]
+    ) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }
         let unreliableTail = log.loss.flatMap {
             log.logEndOffset <= $0.provenEnd ? $0.unreliableOffset : nil
         }
-        let limits = [unreliableTail, impossibleEpoch?.startOffset]
+        let limits = [unreliableTail, impossibleEpoch?.startOffset, limit]
         let trustedEnd = limits.compactMap { $0 }.reduce(log.logEndOffset, min)
         var end = trustedEnd
         for entry in log.epochEntries.reversed() where entry.startOffset < end {

@@ -1,5 +1,5 @@
-internal import Metadata
-internal import Model
+package import Metadata
+package import Model
 
 extension PartitionImage {
     /// Returns the replicas from which a clean election chooses: the ISR, else the ELR, else the last known leader.
@@ -12,7 +12,7 @@ extension PartitionImage {
     }
 
     /// The replicas from which a clean election chooses.
-    var electionCandidates: [BrokerID] {
+    package var electionCandidates: [BrokerID] {
         Self.electionCandidates(isr: isr, eligible: eligibleLeaderReplicas, lastKnown: lastKnownELR)
     }
 
