@@ -25,8 +25,8 @@ extension Partition {
         let state = context.image.partition(request.key)
         let eligible = state?.eligibleLeaderReplicas ?? []
         if !eligible.contains(context.nodeID), startSyncOfUnsyncedRecords() { return nil }
-        // No other replica may have the damaged records above the high watermark. No follower could then catch up with
-        // this replica, so it must not win against a candidate because of its uncommitted records.
+        // If damaged records above the high watermark exist only here, no follower can catch up with this replica. Its
+        // uncommitted records therefore must not make it win against a candidate.
         let hidesTail =
             state?.electionCandidates.contains(context.nodeID) == false
             && log.health.damagedRanges.contains { $0.offsets.upperBound > highWatermark }
