@@ -216,8 +216,9 @@ final class PartitionInvariants {
         recordGap(on: node, logEnd: status.logEndOffset, endBeforeLoss: end, track)
     }
 
-    /// Treats a log as corrupt if it has its end again after a loss, but has a gap. That happens if the journal has
-    /// restored only the newest of the lost batches. Such a log can win an election before its repair.
+    /// Marks a replica as corrupt if it has regained its former log end offset, but lacks earlier committed records.
+    /// That happens if the journal has restored only the newest of the lost batches. Such a replica can win an election
+    /// before its repair.
     private func recordGap(
         on node: BrokerID, logEnd: Offset, endBeforeLoss end: Offset, _ track: PartitionCheckState
     ) {

@@ -174,8 +174,11 @@ public struct SegmentIntegrityScan: Sendable {
         return skip(from: start, to: next, reason)
     }
 
-    /// Returns the end of the previous corrupt range, if the batches from there to `header` agree with each other but
-    /// not with the end of their span. All of these batches then have wrong base offsets.
+    /// Returns the start of a run of batches whose base offsets are all wrong by the same amount, or nil if `header`
+    /// ends no such run.
+    ///
+    /// After a corrupt range, the scan takes its expected offset from the next batch. It therefore notices such a run
+    /// only when the offsets miss the end offset that the manifest has for the span.
     private func startOfShiftedBatches(endingWith header: RecordBatchHeader, in span: LocatedSpan)
         -> LogPoint?
     {

@@ -14,7 +14,10 @@ extension Segment {
         return try position(of: offset, &window)
     }
 
-    /// - Parameter verifies: True to throw if the base offset of the batch contradicts the batches before it.
+    /// Returns the same position as `position(of:)`, and reuses the bytes in `window`.
+    ///
+    /// - Parameter verifies: If true, the method throws when the found batch does not start where the earlier batches
+    ///   end. The method does not verify a cached position.
     func position(of offset: Offset, verifies: Bool = false, _ window: inout ScanWindow)
         throws(LogError) -> Int
     {

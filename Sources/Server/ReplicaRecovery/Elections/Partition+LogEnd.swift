@@ -49,7 +49,7 @@ extension Partition {
     ///   confirms the log by sending further records. Confirmed batches must count, or a shorter log could win the
     ///   election.
     ///
-    /// - Parameter limit: The offset at which the result ends at the latest.
+    /// - Parameter limit: An upper bound for the returned end offsets.
     func logSummary(epochCount: Int, upTo limit: Offset? = nil) -> (
         endOffset: Offset, epochEnds: [OffsetAndEpoch]
     ) {

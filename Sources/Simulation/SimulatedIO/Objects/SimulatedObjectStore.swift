@@ -43,7 +43,7 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     public var onRead: ((_ key: String, _ range: Range<Int64>) -> Void)?
     /// The number of requests that have reached the store.
     public private(set) var requestCount = 0
-    /// The object's key for each failed upload or deletion that will still take effect.
+    /// The keys of the uploads and deletions that have timed out, but will still take effect.
     public private(set) var pendingLateWrites: [String] = []
 
     private let time: VirtualTime
