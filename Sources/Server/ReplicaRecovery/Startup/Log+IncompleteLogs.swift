@@ -11,8 +11,11 @@ extension Log {
     /// not replayed.
     func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
         let report = opened.recoveryReport
-        let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(
-            where: report.branches.contains)
+        // After a second restart, only the manifest still shows that a journal was lost.
+        let doubt =
+            [RecoveryBranch.manifestLost, .journalNotReplayed].first(
+                where: report.branches.contains)
+            ?? (loss.isJournalLost ? .journalNotReplayed : nil)
         if let doubt, loss.provenEnd <= opened.logEndOffset, report.firstCorruption == nil {
             return info("logUnconfirmed", ["partition": opened.partition, "cause": doubt.rawValue])
         }
