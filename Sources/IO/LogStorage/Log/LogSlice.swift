@@ -25,6 +25,9 @@ public struct LogSlice: Sendable {
     public let count: Int
     /// The contents of the segment, including its tail, or nil if the slice is empty.
     public let file: (any File)?
+    /// True if the read has taken `start` from a cache, and has not verified the first batch. An intact batch of such a
+    /// slice never starts below `start.offset`.
+    var isStartCached = false
 
     public var isEmpty: Bool { count == 0 }
 

@@ -35,10 +35,15 @@ extension PartitionLog {
                 bound = min(bound, damage.start.offset)
             }
             var window = ScanWindow()
-            let start = try segment.verifiedPosition(of: offset, below: bound, &window)
+            let cached = segment.cachedPosition(of: offset)
+            let start =
+                if let cached { cached } else {
+                    try segment.verifiedPosition(of: offset, below: bound, &window)
+                }
             if start < segment.size {
                 return try slice(
-                    segment, from: offset, at: start, upTo: bound, maxBytes, minOneBatch, window)
+                    segment, from: offset, at: start, isCached: cached != nil, upTo: bound,
+                    maxBytes, minOneBatch, window)
             }
             // Compaction may have removed the segment's last offsets, so continue in the next segment.
             index += 1
@@ -47,7 +52,7 @@ extension PartitionLog {
     }
 
     private func slice(
-        _ segment: Segment, from offset: Offset, at start: Int, upTo bound: Offset,
+        _ segment: Segment, from offset: Offset, at start: Int, isCached: Bool, upTo bound: Offset,
         _ maxBytes: Int, _ minOneBatch: Bool, _ window: ScanWindow
     ) throws(LogError) -> LogSlice {
         let end = try segment.position(of: bound)
@@ -55,10 +60,12 @@ extension PartitionLog {
             end <= start
             ? (start, offset)
             : try segment.readEndPosition(
-                from: start, to: end, limit: maxBytes, minOneBatch: minOneBatch, window)
+                from: start, cachedOffset: isCached ? offset : nil, to: end, limit: maxBytes,
+                minOneBatch: minOneBatch, window)
         try segment.verifyDigests(in: start..<cut.position)
-        if cut.position == end, bound < segment.nextOffset {
-            segment.hints.record(bound...bound, at: end)
+        if cut.position == end, bound < segment.nextOffset, segment.cachedPosition(of: bound) != nil
+        {
+            segment.hints.record(bound, at: end)
         }
         let file: (any File)? =
             if cut.position <= start {
@@ -72,7 +79,7 @@ extension PartitionLog {
             start: LogPosition(
                 offset: offset, segmentBaseOffset: segment.baseOffset, position: start),
             end: cut.next ?? min(bound, segment.nextOffset), count: cut.position - start,
-            file: file)
+            file: file, isStartCached: isCached)
     }
 
     /// Returns a `ReadCheck`, with which the caller can check the record batches of `slice` for corruption. The slice

@@ -6,11 +6,11 @@ internal import Records
 /// A corruption check for the record batches that a fetch reads from disk. Any thread can run the check.
 ///
 /// The check verifies each batch's CRC and leader epoch. It also verifies that the batches are in offset order, have no
-/// unexpected offset gaps, and do not go beyond the response's end offset.
+/// unexpected offset gaps, and stay within the response's offsets.
 ///
 /// Two other checks are left to `PartitionLog.read`, which runs earlier:
 ///
-/// - It verifies the base offset of the response's first batch.
+/// - It verifies the base offset of the response's first batch, unless the batch's position is cached.
 /// - If the log has offset gaps, it verifies the batches against the hashes that the log's manifest file stores for
 ///   them.
 public struct ReadCheck: Sendable {
@@ -23,6 +23,7 @@ public struct ReadCheck: Sendable {
     }
 
     private let offsets: Range<Offset>
+    private let isStartCached: Bool
     /// The size of the whole slice in bytes.
     private let size: Int
     private let epochs: LeaderEpochCache
@@ -31,7 +32,7 @@ public struct ReadCheck: Sendable {
 
     init(_ slice: LogSlice, in spans: SegmentSpans, epochs: LeaderEpochCache) {
         offsets = slice.start.offset..<max(slice.start.offset.next, slice.end)
-        (size, self.epochs) = (slice.count, epochs)
+        (size, isStartCached, self.epochs) = (slice.count, slice.isStartCached, epochs)
         spans.forEach(in: slice.start.position..<slice.start.position + slice.count) { span in
             if span.epoch == nil { sparseRanges.append(span.offsets) }
         }
@@ -65,6 +66,7 @@ public struct ReadCheck: Sendable {
 
     private func permits(_ batch: RecordBatchHeader, followedBy next: Offset?) -> Bool {
         guard batch.nextOffset <= offsets.upperBound else { return false }
+        if isStartCached, batch.baseOffset < offsets.lowerBound { return false }
         guard let next, next != batch.nextOffset else { return true }
         return next > batch.nextOffset && sparseRanges.contains { $0.contains(batch.nextOffset) }
     }

@@ -45,19 +45,20 @@ struct RecentBatchPositions {
 }
 
 /// A cache of the positions at which recent reads ended, so that sequential reads need no index lookup.
+///
+/// A read trusts the cache, so an entry must not depend on a single batch header, whose base offset may be corrupt.
 struct ReadPositionCache {
     private struct Hint {
-        /// The fetch offsets for which a read starts at `position`.
-        let offsets: ClosedRange<Offset>
-        /// The byte position of the first batch whose last offset is at or above any offset in `offsets`.
+        let offset: Offset
         let position: Int
     }
 
     private var hints: [Hint] = []
     private var oldest = 0
 
-    mutating func record(_ offsets: ClosedRange<Offset>, at position: Int) {
-        let hint = Hint(offsets: offsets, position: position)
+    /// Records that the batches at or above `offset` start at `position`.
+    mutating func record(_ offset: Offset, at position: Int) {
+        let hint = Hint(offset: offset, position: position)
         if let known = hints.firstIndex(where: { $0.position == position }) {
             hints[known] = hint
         } else if hints.count < LogLimits.readHints {
@@ -69,7 +70,7 @@ struct ReadPositionCache {
     }
 
     func position(of offset: Offset) -> Int? {
-        for hint in hints where hint.offsets.contains(offset) { return hint.position }
+        for hint in hints where hint.offset == offset { return hint.position }
         return nil
     }
 

@@ -14,6 +14,11 @@ extension Segment {
         return try position(of: offset, &window)
     }
 
+    /// Returns the cached position at which the batches at or above `offset` start, or nil if there is none.
+    func cachedPosition(of offset: Offset) -> Int? {
+        recents.position(of: offset) ?? hints.position(of: offset)
+    }
+
     /// Returns the same position as `position(of:)`, and reuses the bytes in `window`.
     ///
     /// - Parameter verifies: If true, the method throws when the found batch does not start where the earlier batches
@@ -23,19 +28,19 @@ extension Segment {
     {
         if offset >= nextOffset || size == 0 { return size }
         if offset <= baseOffset { return 0 }
-        if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
+        if let known = cachedPosition(of: offset) { return known }
         let skipped = damage.last { $0.start.offset <= offset }
         if let skipped, offset < skipped.end.offset { return skipped.start.position }
-        let start = max(
-            try offsetIndex.floor(offset: offset)?.position ?? 0, skipped?.end.position ?? 0)
+        let entry = try offsetIndex.floor(offset: offset)
+        let start = max(entry?.position ?? 0, skipped?.end.position ?? 0)
         if start >= 0, start < size,
-            let found = try scanForOffset(from: start, to: offset, verifies, &window)
+            let found = try scanForOffset(from: start, entry, to: offset, verifies, &window)
         {
             return found
         }
         // The index entry is wrong (written by another program, or a write was lost). The log file is authoritative, so
         // scan it from the start.
-        guard start != 0, let found = try scanForOffset(from: 0, to: offset, verifies, &window)
+        guard start != 0, let found = try scanForOffset(from: 0, nil, to: offset, verifies, &window)
         else {
             return size
         }
@@ -56,9 +61,10 @@ extension Segment {
     }
 
     /// Scans from `start` to the first batch whose last offset is at or above `offset`. Returns nil if `start` is not a
-    /// batch boundary or lies beyond that batch.
+    /// batch boundary or lies beyond that batch. With `verifies`, also returns nil if the batches contradict `entry`.
     private func scanForOffset(
-        from start: Int, to offset: Offset, _ verifies: Bool, _ window: inout ScanWindow
+        from start: Int, _ entry: OffsetIndex.Entry?, to offset: Offset, _ verifies: Bool,
+        _ window: inout ScanWindow
     )
         throws(LogError) -> Int?
     {
@@ -68,13 +74,17 @@ extension Segment {
         var reached: Offset?
         // The base offset that follows from the lengths of the earlier batches, which their CRCs cover.
         var expected: Offset? = start == 0 ? baseOffset : nil
+        // Kafka can write an entry that has the last offset of a later batch than the one at the entry's position.
+        var isEntryConfirmed = start == 0 || entry?.position != start
         while let header = try scanner.header() {
             if reached == nil, start > 0, header.baseOffset > offset { return nil }
             let base = expected ?? header.baseOffset
+            if header.lastOffset == entry?.offset { isEntryConfirmed = true }
             if header.lastOffset >= offset {
-                if verifies, header.baseOffset != base,
+                if verifies, header.baseOffset != base || !isEntryConfirmed,
                     spans.areConsecutive(in: start..<scanner.position + 1)
                 {
+                    guard header.baseOffset != base else { return nil }
                     throw Self.misplacedBatch(at: offset)
                 }
                 return scanner.position
@@ -94,8 +104,11 @@ extension Segment {
     /// Returns the end position of the batches between `start` and `end` that fit into `limit` bytes. With
     /// `minOneBatch`, the first batch is included regardless of its size (KIP-74). If the limit applied, `next` is the
     /// offset of the first excluded batch.
+    ///
+    /// - Parameter cachedOffset: The offset for which `start` is cached, or nil if a lookup has verified `start`.
     func readEndPosition(
-        from start: Int, to end: Int, limit: Int, minOneBatch: Bool, _ window: ScanWindow
+        from start: Int, cachedOffset: Offset?, to end: Int, limit: Int, minOneBatch: Bool,
+        _ window: ScanWindow
     ) throws(LogError) -> (position: Int, next: Offset?) {
         guard end - start > limit else { return (end, nil) }
         let furthest = start + max(limit, 0)
@@ -105,20 +118,31 @@ extension Segment {
             if let header = try header(at: entry.position, window),
                 header.lastOffset == entry.offset
             {
-                hints.record(header.baseOffset...header.lastOffset, at: entry.position)
+                hints.record(header.baseOffset, at: entry.position)
                 return (entry.position, header.baseOffset)
             }
         }
         var scanner = BatchScanner(
             try file(), from: start, to: end, window: LogLimits.headerWindow, reusing: window)
+        var expected = cachedOffset
         while let header = try scanner.header() {
+            let (base, length) = (
+                expected ?? header.baseOffset, header.nextOffset - header.baseOffset
+            )
             if scanner.position + header.sizeInBytes > furthest {
+                // Where the log has no gaps, the result does not depend on this batch's base offset. `ReadCheck` can
+                // therefore use the result to verify the batches.
+                let isShifted =
+                    header.baseOffset != base
+                    && spans.areConsecutive(in: start..<scanner.position + 1)
+                let trueBase = isShifted ? base : header.baseOffset
                 if scanner.position == start, minOneBatch {
-                    return (start + header.sizeInBytes, header.nextOffset)
+                    return (start + header.sizeInBytes, trueBase + length)
                 }
-                hints.record(header.baseOffset...header.lastOffset, at: scanner.position)
-                return (scanner.position, header.baseOffset)
+                if header.baseOffset == base { hints.record(base, at: scanner.position) }
+                return (scanner.position, trueBase)
             }
+            expected = base + length
             scanner.skip(header)
         }
         if let fault = scanner.batchError { throw .corruptBatch(fault) }

@@ -105,16 +105,14 @@ extension Segment {
     ///
     /// 1. The batch must contain `offset`.
     /// 2. The next batch must follow without an offset gap.
-    /// 3. The batch must continue the start of its span, or the batches that the lookup has passed.
+    /// 3. The batch must continue the start of its span, or the index entry and the batches that the lookup has passed.
     ///
-    /// The method skips the checks if the position is cached, or if this part of the segment may have legitimate
-    /// offset gaps.
+    /// The method skips the checks if this part of the segment may have legitimate offset gaps.
     ///
     /// - Parameter bound: The second check runs only if the batch ends below this offset.
     func verifiedPosition(of offset: Offset, below bound: Offset, _ window: inout ScanWindow)
         throws(LogError) -> Int
     {
-        if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset, verifies: true, &window)
         if offset >= baseOffset {
             try verifyBatch(at: position, containing: offset, below: bound, window)

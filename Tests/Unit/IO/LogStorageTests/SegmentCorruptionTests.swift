@@ -215,6 +215,41 @@ struct SegmentCorruptionTests {
         #expect(error?.isCorruption == true)
     }
 
+    /// The appends cache all positions. After a restart, a read uses the index or the end of the previous read.
+    @Test(arguments: [-1, 1], [false, true])
+    func `sequential reads never return equally shifted batches`(shift: Int, restarts: Bool) throws
+    {
+        for (first, batchesPerRead) in [(1, 1), (2, 1), (3, 1), (4, 1), (2, 2), (3, 2), (3, 5)] {
+            var configuration = LogConfiguration()
+            configuration.indexIntervalBytes = 100
+            var test = try TestLog(configuration)
+            for value in 0..<5 { try test.append([value, value + 1], size: 40) }
+            try test.checkpoint()
+            if restarts { try test.stopAndStart() }
+            var bytes = try #require(test.system.contents(path("log")))
+            let batchSize = bytes.count / 5
+            for batch in first..<5 { bytes[batch * batchSize + 7] = UInt8(2 * batch + shift) }
+            test.system.write(bytes, to: path("log"))
+            for segment in test.log.segments { segment.release() }
+            for start in stride(from: 0, to: 10, by: 2) {
+                guard
+                    let slice = try? test.log.read(
+                        from: Offset(Int64(start)), upTo: 10, maxBytes: batchesPerRead * batchSize,
+                        minOneBatch: true)
+                else {
+                    #expect(start >= 2 * first - 2)
+                    continue
+                }
+                let outcome = test.log.readCheck(for: slice).verify(try slice.load())
+                let isIntact = slice.start.position + slice.count <= first * batchSize
+                #expect(
+                    (outcome == .valid(slice.count)) == isIntact,
+                    "read from \(start), first shifted batch \(first)")
+                if isIntact { #expect(slice.start.position == start / 2 * batchSize) }
+            }
+        }
+    }
+
     @Test func `a read fails if the first two batches of a segment are equally shifted`() throws {
         var test = try written()
         try test.stopAndStart()
