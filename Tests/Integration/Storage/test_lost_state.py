@@ -56,6 +56,21 @@ class Partitions(MissingSegmentsCase):
             self.lead_with(2, topic)
             self.assertEqual(read(self.bootstrap, topic), list(range(35)))
 
+    def test_an_intact_log_whose_journal_is_lost_is_reported_as_unconfirmed_at_every_start(self):
+        _, node, other = self.begin(3, controllers=1)
+        self.create("orders", "3:2")
+        write(self.bootstrap, "orders", range(5))
+        node.wait_for_write_back()
+        node.kill()
+        self.wait_for_isr("orders", 1)
+        other.kill()
+        os.remove(os.path.join(data(node), "martlet.journal"))
+        for _ in range(2):
+            restart(node)
+            node.terminate()
+        self.assertEqual(node.tail(100_000).count("logUnconfirmed partition=orders-0 cause=journalNotReplayed"), 2)
+        self.assertFalse(has_logged(node, "logCorrupt"))
+
     def test_a_follower_keeps_the_first_segment_that_its_leader_has_lost_together_with_the_manifest(self):
         _, node, other = self.begin(3, controllers=1)
         self.create("orders", "2:3")
