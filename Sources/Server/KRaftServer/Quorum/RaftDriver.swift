@@ -58,8 +58,8 @@ package final class RaftDriver {
     private var effectsDone = 0
     private var urgent: [Event] = []
     private var events: [Event] = []
-    /// True while an effect runs on another thread. Its completion calls `resume`.
-    private(set) var isSuspended = false
+    /// True until `start`, and while an effect runs on another thread. The effect's completion calls `resume`.
+    private(set) var isSuspended = true
     private(set) var isRunning = false
     private var timer: (id: TimerID, at: Instant)?
     /// The time of the last event passed to the state machine, which handled all deadlines up to then.
@@ -124,6 +124,8 @@ package final class RaftDriver {
 
     // MARK: Running
 
+    /// Starts the state machine, and then passes it the queued events. The controller listeners can deliver requests
+    /// before this call.
     package func start() {
         if let snapshot = loadedAtStart {
             loadedAtStart = nil
@@ -132,7 +134,8 @@ package final class RaftDriver {
         beginOutage()
         scheduleLogFileCheck()
         recordLiveness()
-        handle { raft, now, effects in raft.start(now: now, &effects) }
+        events.insert({ raft, now, effects in raft.start(now: now, &effects) }, at: 0)
+        resume()
     }
 
     /// Records for the node's health checks that the Raft event loop is responsive. A timer calls this method again

@@ -31,6 +31,21 @@ struct RaftDriverTests {
         #expect(quorum.members[0].listener.names == ["a", "a", "b", "b", "c", "c"])
     }
 
+    @Test func `a request that arrives before the start waits for the start`() throws {
+        let quorum = try VirtualQuorum(1)
+        var leader: BrokerID?
+        let vote = Raft.Request.VoteRequest(
+            term: .zero, candidate: ReplicaKey(BrokerID(2)), voter: nil,
+            position: OffsetAndEpoch(offset: .zero, epoch: LeaderEpoch(0)), isPreVote: true)
+        try quorum.start(0) { driver in
+            driver.received(.vote(vote), clusterID: quorum.clusterID) { response, _ in
+                if case .vote(let reply) = response { leader = reply.knownLeader.leader }
+            }
+        }
+        quorum.loop.run(.seconds(1))
+        #expect(leader == BrokerID(1), "A sole voter elects itself when it starts.")
+    }
+
     @Test func `a Raft listener can append records from within its callbacks`() throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 {

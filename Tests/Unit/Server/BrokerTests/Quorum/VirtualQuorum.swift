@@ -101,7 +101,7 @@ final class VirtualQuorum {
 
     private func port(_ index: Int) -> UInt16 { UInt16(9093 + index) }
 
-    func start(_ index: Int) throws {
+    func start(_ index: Int, beforeRaftStarts: (RaftDriver) -> Void = { _ in }) throws {
         starts += 1
         let voters = (0..<size).map { "\($0 + 1)@localhost:\(port($0))" }
         let properties = try Properties(
@@ -156,6 +156,7 @@ final class VirtualQuorum {
             guard let driver else { return }
             Self.serve(frame, by: driver, reply)
         }
+        beforeRaftStarts(driver)
         driver.start()
     }
 
