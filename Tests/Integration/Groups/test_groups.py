@@ -7,6 +7,7 @@ import time
 import unittest
 
 from support.clients.group_case import RECORDS, GroupCase
+from support.clients.group_offsets import last_commit
 from support.clients.raw_client import RawClient, commit_fields
 from support.clients.request_specs import RequestSpec
 
@@ -79,7 +80,7 @@ class Groups(GroupCase):
         def committed():
             probe = Consumer(options)
             try:
-                found = probe.committed([TopicPartition(topic, 0)], timeout=20)[0]
+                found = last_commit(probe, topic)
             finally:
                 probe.close()
             return found.offset, found.metadata
@@ -216,14 +217,14 @@ class Groups(GroupCase):
         self.assertEqual(second.stdout, "", second.stderr)
 
     def test_offset_commit_v0_and_v1_store_offsets(self):
-        from confluent_kafka import Consumer, TopicPartition
+        from confluent_kafka import Consumer
 
         topic = self.filled_topic(1)
         self.assertEqual(self.coordinator(topic) > 0, True)
         for version, offset in ((0, 11), (1, 12)):
             self.assertEqual(self.commit(topic, topic, "m", version=version, offset=offset), 0)
             probe = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": topic})
-            found = probe.committed([TopicPartition(topic, 0)], timeout=20)[0]
+            found = last_commit(probe, topic)
             probe.close()
             self.assertEqual(found.offset, offset)
 

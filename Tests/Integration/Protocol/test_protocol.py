@@ -964,9 +964,9 @@ class Protocol(unittest.TestCase):
             0,
         )
         self.assertEqual((listed.error_code, list(listed.topics)), (NONE, []))
-        leader, _ = self.leader(topic)
+        leader = self.described(topic, connection).partitions[0].leader_id
         self.assertIn(leader, (2, 3))
-        self.assertEqual(self.offsets(self.connect(leader), topic, -1).offset, 5)
+        self.eventually(lambda: self.offsets(self.connect(leader), topic, -1).offset == 5)
         # The broker whose replica was removed returns NOT_LEADER_OR_FOLLOWER.
         self.eventually(lambda: self.offsets(self.connect(1), topic, -1).error_code == NOT_LEADER)
         self.write(topic, 1)

@@ -7,8 +7,8 @@ from support.clients.raw_client import until
 TIMEOUT = 90
 
 
-def committed_offset(consumer: Consumer, topic: str) -> int:
-    """Returns the group's offset in partition 0. librdkafka does not retry an OffsetFetch after NOT_COORDINATOR."""
+def last_commit(consumer: Consumer, topic: str) -> TopicPartition:
+    """Returns the group's commit in partition 0. librdkafka does not retry an OffsetFetch after NOT_COORDINATOR."""
 
     def fetch() -> list[TopicPartition]:
         try:
@@ -18,4 +18,8 @@ def committed_offset(consumer: Consumer, topic: str) -> int:
                 raise
             return []
 
-    return until(fetch, "the group has a coordinator", TIMEOUT)[0].offset
+    return until(fetch, "the group has a coordinator", TIMEOUT)[0]
+
+
+def committed_offset(consumer: Consumer, topic: str) -> int:
+    return last_commit(consumer, topic).offset
