@@ -29,9 +29,9 @@ extension LinuxFileSystem {
         let name = String(
             decoding: path.utf8.reversed().prefix { $0 != UInt8(ascii: "/") }.reversed(),
             as: UTF8.self)
-        guard error.kind == .notFound, !["", ".", ".."].contains(name),
-            unsafe lstat(path, &fileStatus) != 0
-        else {
+        // Another thread or process may have created the file since the call of realpath.
+        let isLink = unsafe lstat(path, &fileStatus) == 0 && fileStatus.st_mode & S_IFMT == S_IFLNK
+        guard error.kind == .notFound, !["", ".", ".."].contains(name), !isLink else {
             throw error
         }
         let parent = try canonicalPath(
