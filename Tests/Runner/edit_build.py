@@ -124,11 +124,13 @@ class Build:
     def __init__(self, swiftpm):
         self.swiftpm, self.digest = swiftpm, plan_digest(swiftpm)
         state = json.loads(STATE.read_text()) if STATE.exists() else {}
-        if state.get("digest") != self.digest:
+        TEXTS.mkdir(parents=True, exist_ok=True)
+        # A concurrent build can have deleted texts to which the state refers.
+        has_texts = set(os.listdir(TEXTS)) >= set().union(*state.get("versions", {}).values())
+        if state.get("digest") != self.digest or not has_texts:
             state = {}
         self.modules, self.records = state.get("modules", {}), state.get("records", {})
         self.versions, self.stamps = state.get("versions", {}), state.get("stamps", {})
-        TEXTS.mkdir(parents=True, exist_ok=True)
 
     def save(self):
         used = {version for record in self.records.values() for version in record["versions"].values()}
