@@ -25,8 +25,8 @@ public struct LogSlice: Sendable {
     public let count: Int
     /// The contents of the segment, including its tail, or nil if the slice is empty.
     public let file: (any File)?
-    /// True if the read has taken `start` from a cache, and has not verified the first batch. An intact batch of such a
-    /// slice never starts below `start.offset`.
+    /// True if the byte position of `start` came from a cache, so that the read has not checked the first batch's base
+    /// offset. `ReadCheck` then treats a base offset below `start.offset` as corruption.
     var isStartCached = false
 
     public var isEmpty: Bool { count == 0 }

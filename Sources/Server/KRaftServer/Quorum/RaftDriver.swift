@@ -58,7 +58,8 @@ package final class RaftDriver {
     private var effectsDone = 0
     private var urgent: [Event] = []
     private var events: [Event] = []
-    /// True until `start`, and while an effect runs on another thread. The effect's completion calls `resume`.
+    /// True while the driver only queues events: before `start()` is called, and while an effect runs on another
+    /// thread. Both `start()` and the effect's completion call `resume`.
     private(set) var isSuspended = true
     private(set) var isRunning = false
     private var timer: (id: TimerID, at: Instant)?

@@ -215,7 +215,8 @@ struct SegmentCorruptionTests {
         #expect(error?.isCorruption == true)
     }
 
-    /// The appends cache all positions. After a restart, a read uses the index or the end of the previous read.
+    /// Without a restart, the byte position of every batch is still cached from its append. After a restart, a read
+    /// finds its first batch in the offset index, or continues where the previous read ended.
     @Test(arguments: [-1, 1], [false, true])
     func `sequential reads never return equally shifted batches`(shift: Int, restarts: Bool) throws
     {
