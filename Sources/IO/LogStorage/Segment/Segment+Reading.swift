@@ -74,12 +74,14 @@ extension Segment {
         var reached: Offset?
         // The base offset that follows from the lengths of the earlier batches, which their CRCs cover.
         var expected: Offset? = start == 0 ? baseOffset : nil
-        // Kafka can write an entry that has the last offset of a later batch than the one at the entry's position.
+        // Only the batch at the entry's position can confirm the entry, because a later batch with a corrupt base
+        // offset can also end at the entry's offset. Kafka can write entries that have the last offset of a later
+        // batch. Their spans stay unverified, and thus exempt from this check, until the scrubber rebuilds the index.
         var isEntryConfirmed = start == 0 || entry?.position != start
         while let header = try scanner.header() {
             if reached == nil, start > 0, header.baseOffset > offset { return nil }
             let base = expected ?? header.baseOffset
-            if header.lastOffset == entry?.offset { isEntryConfirmed = true }
+            if reached == nil, header.lastOffset == entry?.offset { isEntryConfirmed = true }
             if header.lastOffset >= offset {
                 if verifies, header.baseOffset != base || !isEntryConfirmed,
                     spans.areConsecutive(in: start..<scanner.position + 1)

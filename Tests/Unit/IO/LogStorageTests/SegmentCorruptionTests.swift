@@ -251,6 +251,63 @@ struct SegmentCorruptionTests {
         }
     }
 
+    /// A shift by a multiple of the batch length makes another batch end at the offset of each index entry.
+    @Test(arguments: [-4, -2, 2, 4])
+    func `a seek never returns batches that are shifted across an index entry`(shift: Int) throws {
+        for start in stride(from: 0, to: 40, by: 2) {
+            var test = try writtenWithSparseIndex()
+            var bytes = try #require(test.system.contents(path("log")))
+            let batchSize = bytes.count / 20
+            for batch in 3..<19 { bytes[batch * batchSize + 7] = UInt8(2 * batch + shift) }
+            test.system.write(bytes, to: path("log"))
+            let position = try positionOfValidRead(from: start, &test)
+            #expect(position == nil || position == start / 2 * batchSize, "read from \(start)")
+            if start < 4 { #expect(position != nil) }
+            if (6..<38).contains(start) { #expect(position == nil, "read from \(start)") }
+        }
+    }
+
+    /// A follower of Apache Kafka can give an entry the last offset of a later batch from the same append.
+    @Test func `a seek finds its batch if the index entries have the offsets of later batches`()
+        throws
+    {
+        for start in stride(from: 0, to: 40, by: 2) {
+            var test = try writtenWithSparseIndex()
+            let batchSize = try #require(test.system.contents(path("log"))).count / 20
+            var index = try #require(test.system.contents(path("index")))
+            try #require(index.count >= 24)
+            for entry in stride(from: 0, to: index.count - 8, by: 8) { index[entry + 3] += 2 }
+            test.system.write(index, to: path("index"))
+            try test.stopAndStart()
+            #expect(try positionOfValidRead(from: start, &test) == start / 2 * batchSize)
+        }
+    }
+
+    /// Returns a reopened log of 20 equal batches with 2 records each, and an index entry for every few batches.
+    private func writtenWithSparseIndex() throws -> TestLog {
+        var configuration = LogConfiguration()
+        configuration.indexIntervalBytes = 500
+        var test = try TestLog(configuration)
+        for value in 0..<20 { try test.append([value, value + 1], size: 40) }
+        try test.checkpoint()
+        try test.stopAndStart()
+        return test
+    }
+
+    /// Reads one batch, and returns its position, or nil if the read or its check has found corruption.
+    private func positionOfValidRead(from start: Int, _ test: inout TestLog) throws -> Int? {
+        for segment in test.log.segments { segment.release() }
+        do {
+            let slice = try test.log.read(
+                from: Offset(Int64(start)), upTo: 40, maxBytes: 1, minOneBatch: true)
+            let outcome = test.log.readCheck(for: slice).verify(try slice.load())
+            return outcome == .valid(slice.count) ? slice.start.position : nil
+        } catch {
+            guard error.isCorruption else { throw error }
+            return nil
+        }
+    }
+
     @Test func `a read fails if the first two batches of a segment are equally shifted`() throws {
         var test = try written()
         try test.stopAndStart()
