@@ -251,7 +251,8 @@ struct SegmentCorruptionTests {
         }
     }
 
-    /// A shift by a multiple of the batch length makes another batch end at the offset of each index entry.
+    /// Each batch has 2 records. If the base offsets are wrong by a multiple of 2, an offset index entry therefore
+    /// matches the last offset of a batch other than its own.
     @Test(arguments: [-4, -2, 2, 4])
     func `a seek never returns batches that are shifted across an index entry`(shift: Int) throws {
         for start in stride(from: 0, to: 40, by: 2) {
@@ -267,7 +268,8 @@ struct SegmentCorruptionTests {
         }
     }
 
-    /// A follower of Apache Kafka can give an entry the last offset of a later batch from the same append.
+    /// When a Kafka 3 follower appends several batches at once, its offset index entry has the position of the first
+    /// batch and the last offset of the last batch.
     @Test func `a seek finds its batch if the index entries have the offsets of later batches`()
         throws
     {
